@@ -27,6 +27,7 @@ from cli.terminal.options import (
     passphrase_option,
     root_key_option,
     root_passphrase_option,
+    unit_of,
     yes_option,
 )
 from cli.terminal.prompts import check_wanted
@@ -85,6 +86,8 @@ def invite(url: str | None, directory: Path) -> None:
 class _Rights:
     """The options for staff."""
 
+    school: str | None
+    issuer: str | None
     role: str | None
     kinds: str | None
     until: datetime.date | None
@@ -109,6 +112,8 @@ class _Voting:
     "pledger admit CODE OTHER_CODE --root-key /media/stick/district.key",
 )
 @click.argument("codes", metavar="CODE...", nargs=-1, required=True)
+@click.option("--school", metavar="CODE", help="For staff: refuse a request for any other school.")
+@click.option("--issuer", metavar="CODE", help="For staff: refuse a request for any other issuer.")
 @click.option("--role", help="For staff: a role in the record schema, such as clerk.")
 @click.option(
     "--kinds", help="For staff: kinds, separated by commas; all (the default); or none, to confirm only."
@@ -169,6 +174,9 @@ def _admit_staff(
     if len(applicants) > 1:
         raise Usage("these requests are for different schools: admit the staff of one school at a time")
     [applicant], agency, today = applicants, open_agency(config.directory, url), now().date()
+    if (rights.school, rights.issuer) != (None, None):
+        unit, is_issuer = unit_of(rights.school, rights.issuer)
+        admission.check_meant(applicant, unit, is_issuer=is_issuer)
     role, until = _ask_role_and_day(applicant, rights, today)
     schema, kinds = agency.roster.record_schema, rights.kinds or ALL_KINDS
     scope = scope_for(schema, role, kinds, unit=applicant.unit, is_issuer=applicant.is_issuer)
@@ -181,6 +189,10 @@ def _admit_staff(
         output.remark(say("You have granted no key for {unit} before.", scope.unit))
         if rights.title is None:
             names = ask_about(*names)
+    elif rights.title not in (None, known.title):
+        output.remark(
+            say("Warning: {unit} has staff already, and is called {title} so far.", scope.unit, known.title)
+        )
     scope = replace(scope, about=changed_about(known, *names))
     check_wanted(say("Grant these rights?"), _rights_text(scope, until), yes=yes)
     granted = []

@@ -57,7 +57,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
     """Make an agency, unless an earlier call has made it; ask to be admitted; then open its log."""
     directory = options.directory
     if setup.is_begun(directory):
-        ledger, made = joining.look_at_ledger(_resumed_invitation(invitation, options)), None
+        ledger, made = _resume(invitation, options), None
     elif invitation is None:
         raise Usage("give the invitation, which an agency of the ledger prints with pledger invite")
     else:
@@ -103,20 +103,16 @@ def join_as_recovery_holder(
     )
 
 
-def _resumed_invitation(typed: Invitation | None, options: AgencyOptions) -> Invitation:
-    """Return the invitation with which an unfinished agency goes on. A new invitation only gives the
-    address."""
+def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
+    """Return the ledger that an unfinished agency has asked to join, at the address of ``typed`` if given."""
     unfinished = setup.read_unfinished(options.directory)
     if unfinished is None or not unfinished.invitation:
         raise Usage("{directory} is an agency already: choose another --dir", options.directory)
     check_same_agency(options, load_config(options.directory))
     first = parse_invitation(unfinished.invitation)
-    if typed is None or typed == first:
-        return first
-    if typed.ledger_id != first.ledger_id:
+    if typed is not None and typed.ledger_id != first.ledger_id:
         raise Usage("{directory} has asked to join another ledger: choose another --dir", options.directory)
-    first.check_rosters(joining.look_at_ledger(typed).rosters)
-    return typed
+    return joining.look_again(first, typed or first)
 
 
 def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], RootKey]) -> InvitedLedger:

@@ -76,6 +76,7 @@ def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str
     question = say("Name of the agency that runs the node")
     agency, title = ask_name(question, options.agency, options.agency_title, say("Education authority"))
     url = options.url or free_loopback_url()
+    networks = ask_networks(url, [url], parse_networks(options.networks))
     return plan_agency(
         options.directory,
         ledger=ledger,
@@ -83,7 +84,7 @@ def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str
         title=title,
         url=url,
         listen=options.listen,
-        networks=ask_networks(url, [url, *peer_urls], parse_networks(options.networks)),
+        networks=ask_networks(url, peer_urls, networks, may_decline=True),
         root_key_file=offline_key_file(options.directory, options.keys_to, ROOT, agency),
     )
 
@@ -99,10 +100,13 @@ def parse_networks(typed: Iterable[str]) -> list[Network]:
     return networks
 
 
-def ask_networks(own_url: str, urls: Iterable[str], known: Sequence[Network]) -> list[Network]:
+def ask_networks(
+    own_url: str, urls: Iterable[str], known: Sequence[Network], *, may_decline: bool = False
+) -> list[Network]:
     """Return ``known`` and the private networks that the operator opens, so that a node reaches ``urls``.
 
-    Raises `Usage` if an address stays closed.
+    Raises `Usage` if an address stays closed. With ``may_decline`` a person can say no and go on: otherwise
+    any agency could make a newcomer choose between opening its internal network and staying out.
     """
     networks = list(known)
     for url in urls:
@@ -111,14 +115,17 @@ def ask_networks(own_url: str, urls: Iterable[str], known: Sequence[Network]) ->
         question = say(
             "{url} is a private address. May this node connect to nodes in {network}?", url, network
         )
-        if not (output.is_attended() and output.ask_yes(question)):
+        if output.is_attended() and output.ask_yes(question):
+            networks.append(network)
+        elif output.is_attended() and may_decline:
+            output.remark(say("This node will not connect to {url}.", url))
+        else:
             raise Usage(
                 "{url} is a private address, and a node connects only to the private networks that you name: "
                 "add --network {network}, or the larger network in which all nodes stand",
                 url,
                 network,
             )
-        networks.append(network)
     return networks
 
 

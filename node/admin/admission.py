@@ -22,7 +22,7 @@ from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, ch
 from ledger.log.layout import Progress, RosterPath, format_tree_path
 from node.admin.agency import PublicFile
 from node.admin.grants import open_agency
-from node.admin.peer_addresses import peer_addresses
+from node.admin.peer_addresses import peer_addresses, peer_client
 from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
 from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
 from node.directory.config import FILE_NAME, Config, with_networks
@@ -83,6 +83,16 @@ def own_authority(config: Config, url: str, progress: Progress) -> Authority:
         return authority_at(url, open_agency(config.directory).target, progress)
     with open_files(config) as files:
         return files.state.authority
+
+
+def check_meant(applicant: NewStaff, unit: str, *, is_issuer: bool) -> None:
+    """Raise `Usage` unless an applicant asks for the school or issuer that the registrar has named."""
+    if (applicant.unit, applicant.is_issuer) != (unit, is_issuer):
+        raise Usage(
+            "the applicant asks for {option} {unit}, and you have named something else: nothing is granted",
+            "--issuer" if applicant.is_issuer else "--school",
+            applicant.unit,
+        )
 
 
 def check_new_staff(config: Config, request: JoinRequest, authority: Authority) -> NewStaff:
@@ -230,7 +240,7 @@ def _ask_other_nodes(config: Config, procedure: Callable[[], Procedure[Result | 
     """Return the answers of the other agencies' nodes. Nodes that fail, or have nothing, are left out."""
 
     def ask(url: str) -> Result | None:
-        with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
+        with suppress(LedgerError), peer_client(config, url, ANSWER_S) as client:
             return client.run(procedure())
         return None
 

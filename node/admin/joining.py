@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ledger.crypto import SigningKey
 from ledger.days import day_number
@@ -25,11 +25,12 @@ from node.admin.setup import ChosenPassphrases
 from node.directory.config import Config
 from node.directory.networks import is_on_loopback
 from node.directory.opening_file import OPENING_FILE
+from node.directory.rosters import check_for_agency
 from pledger.base.files import remove_files
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
-from pledger.protocol.invitation import Invitation, RosterFiles
+from pledger.protocol.invitation import Invitation, RosterFiles, invitation_to
 from pledger.protocol.join_request import (
     NewMember,
     RecoveryHolder,
@@ -51,13 +52,30 @@ class InvitedLedger:
 
 
 def look_at_ledger(invitation: Invitation, known: InvitedLedger | None = None) -> InvitedLedger:
-    """Read the rosters at the inviting node; return ``known`` if the node has no later version."""
+    """Read the rosters at the inviting node; return ``known`` if the node has no later version.
+
+    Raises `LedgerError` for rosters that a node would refuse, or that do not continue ``known``.
+    """
     with HttpClient(invitation.url) as client:
         source = HttpSource(client)
         if known and read_file(source, RosterPath(len(known.rosters) + 1, is_note=False)) is None:
             return known
         files = invitation.copy_rosters(source)
-    return InvitedLedger(invitation=invitation, rosters=invitation.read_rosters(files), files=files)
+    rosters = invitation.read_rosters(files)
+    if known:
+        invitation_to(invitation.url, known.rosters).check_rosters(rosters)
+    check_for_agency(rosters)
+    return InvitedLedger(invitation=invitation, rosters=rosters, files=files)
+
+
+def look_again(first: Invitation, later: Invitation) -> InvitedLedger:
+    """Read the rosters at the address of a later invitation, and check them against both invitations.
+
+    The first invitation still says from which version on the agency is shown the differences.
+    """
+    ledger = look_at_ledger(later)
+    first.check_rosters(ledger.rosters)
+    return replace(ledger, invitation=replace(first, url=later.url))
 
 
 def node_urls(ledger: InvitedLedger) -> list[str]:
@@ -123,11 +141,16 @@ def offer_recovery_key(ledger: InvitedLedger, key: SigningKey, today: datetime.d
 
 
 def is_admitted(config: Config, ledger: InvitedLedger) -> bool:
-    """Return whether the newest roster names the agency; raise `Conflict` if it never can."""
-    if config.agency not in members_of(ledger.rosters):
+    """Return whether the newest roster names the agency; raise `Conflict` if it never can.
+
+    No version may have had the id with another key, whose holder could have written a log in the agency's
+    name.
+    """
+    member = members_of(ledger.rosters).get(config.agency)
+    if member is None:
         return False
     [public] = read_public_files([config.directory / PUBLIC_FILE])
-    if ledger.rosters[-1].agencies.get(config.agency) != public.root_key:
+    if set(member.root_keys.values()) != {public.root_key} or member.final_heads:
         raise Conflict(
             "the roster has given the id {agency} to another root key, or has dropped it: ask the agencies "
             "why. To try again, join with another --agency and --dir",

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
+from urllib.parse import urlsplit
 
 from ledger.errors import LedgerError
 from node.directory.config import Config, is_url
-from node.directory.networks import closed_network
+from node.directory.networks import closed_network, is_allowed
 from node.directory.rosters import load_rosters
 from node.service.health import open_files
+from pledger.client.http_client import HttpClient
 
 
 def peer_addresses(config: Config) -> dict[str, list[str]]:
     """Return the addresses of the other agencies: from the settings, their stored cards, and the roster.
 
-    As in a running node, only the settings can name an address in a network that is not opened.
+    Other agencies choose these addresses, so ask them only by `peer_client`.
     """
     roster = load_rosters(config)[0][-1]
     signed = {agency: [url] for agency, url in roster.urls.items()}
@@ -26,6 +30,40 @@ def peer_addresses(config: Config) -> dict[str, list[str]]:
                     signed[agency] = [*placed.card.urls, *signed.get(agency, ())]
     addresses = {agency: list(filter(is_url, places)) for agency, places in config.peers.items()}
     for agency, urls in signed.items():
-        allowed = (url for url in urls if closed_network(url, config.url, config.networks) is None)
-        addresses[agency] = list(dict.fromkeys([*addresses.get(agency, ()), *allowed]))
+        addresses[agency] = list(dict.fromkeys([*addresses.get(agency, ()), *urls]))
     return {agency: urls for agency, urls in addresses.items() if agency != config.agency}
+
+
+def peer_client(config: Config, url: str, timeout_s: float) -> HttpClient:
+    """Return a client for another agency's node.
+
+    As in a running node, only the settings can name an address in a network that is not opened. The check is
+    made when the client connects, because a name can resolve to another address each time.
+    """
+    if any(url in urls for urls in config.peers.values()):
+        return HttpClient(url, timeout_s)
+    is_open = partial(is_allowed, own_url=config.url, networks=config.networks)
+    return HttpClient(url, timeout_s, is_allowed=is_open)
+
+
+def addresses_to_keep(
+    on_cards: Mapping[str, Sequence[str]], own_url: str, named_url: str
+) -> dict[str, list[str]]:
+    """Return the addresses on other agencies' cards that a rebuilt configuration may have under ``[peers]``.
+
+    A node calls those addresses wherever they lead. So only these are kept: ``named_url``, which the operator
+    has typed, and IP addresses that are public or in the network of either URL. Host names can change their
+    meaning, and the node finds them in roster and cards.
+    """
+    networks = list(filter(None, (closed_network(url, own_url, ()) for url in (own_url, named_url))))
+
+    def is_safe(url: str) -> bool:
+        with suppress(ValueError):
+            return is_allowed(urlsplit(url).hostname or "", own_url, networks)
+        return False
+
+    kept = {
+        agency: [url for url in urls if url.rstrip("/") == named_url.rstrip("/") or is_safe(url)]
+        for agency, urls in on_cards.items()
+    }
+    return {agency: urls for agency, urls in kept.items() if urls}

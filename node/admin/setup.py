@@ -22,11 +22,11 @@ from node.admin.keys import RootKey
 from node.directory.config import FILE_NAME
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import ROSTER_DIRECTORY
-from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
+from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase, stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
-from pledger.base import keyfile
+from pledger.base import keyfile, system
 from pledger.base.files import make_folder, read_file, remove_files, replace_file
-from pledger.base.keyfile import RECOVERY, read_public_keys, write_key_file
+from pledger.base.keyfile import RECOVERY, check_new_passphrase, read_public_keys, write_key_file
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.check_code import CODE_BYTES, format_code
@@ -113,6 +113,7 @@ def make_new_keys(
     directory = plan.directory
     seeds = {path: os.urandom(SEED_BYTES) for path in (plan.root_key_file, recovery_key_file) if path}
     check_place(directory, list(seeds))
+    stored = None if chosen.node else _stored_passphrase(directory)
     remove_files(*_leftovers(directory))
     make_folder(directory, mode=0o700)
     unfinished = Unfinished(
@@ -121,7 +122,7 @@ def make_new_keys(
         invitation=invitation,
     )
     replace_file(directory / SETUP_FILE, codec.dump_json(unfinished))
-    node_passphrase = chosen.node or _stored_passphrase(directory)
+    node_passphrase = chosen.node or stored or _store_new_passphrase(directory)
     root_passphrase = chosen.root or new_passphrase()
     write_agency(plan, seeds[plan.root_key_file], node_passphrase, root_passphrase)
     printed = {} if chosen.root else {say("Root key, {path}", plan.root_key_file): root_passphrase}
@@ -155,15 +156,29 @@ def new_passphrase() -> str:
     return format_code(os.urandom(CODE_BYTES)).lower()
 
 
-def _stored_passphrase(directory: Path) -> str:
-    """Return the node's stored passphrase; make and store a passphrase if there is none.
+def _stored_passphrase(directory: Path) -> str | None:
+    """Return the node's stored passphrase, or None; raise `Usage` or `Malformed` if it is unfit for new keys.
 
-    A stored passphrase is never replaced, because backups of an earlier directory may need it.
+    A stored passphrase is never replaced, because backups of an earlier directory may need it. In a shared
+    folder, another user may have put the file there.
     """
+    path = stored_passphrase_path(directory)
+    if not os.path.exists(path):
+        return None
     passphrase = read_stored_passphrase(directory)
-    if passphrase is None:
-        passphrase = new_passphrase()
-        store_passphrase(directory, passphrase)
+    if passphrase is None or not system.is_private(path):
+        raise Usage(
+            "{path} belongs to other users, or they can read it: move it away, or name the passphrase with "
+            "--node-passphrase-file",
+            path,
+        )
+    check_new_passphrase(passphrase)
+    return passphrase
+
+
+def _store_new_passphrase(directory: Path) -> str:
+    passphrase = new_passphrase()
+    store_passphrase(directory, passphrase)
     return passphrase
 
 

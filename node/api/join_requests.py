@@ -25,6 +25,7 @@ class JoinRequests:
         self._rosters = rosters
         self._by_code: dict[str, JoinRequest] = {}
         self._codes_by_address: dict[str, list[str]] = {}
+        self._swept_day = 0
 
     def add(self, raw: bytes, address: str, today: int) -> None:
         """Keep a request from the network ``address``; raise `Malformed` or `VerificationError` to refuse
@@ -34,8 +35,11 @@ class JoinRequests:
         if isinstance(request.applicant, NewStaff) and request.applicant.agency != self._agency:
             raise VerificationError("the request is for the staff of {agency}", request.applicant.agency)
         code = request.check_code
+        self._drop_expired(today)
         if code not in self._by_code:
             self._codes_by_address.setdefault(address, []).append(code)
+        elif self._by_code[code].last_day >= request.last_day:  # all offers of a recovery key have one code
+            return
         self._by_code[code] = request
         if len(self._by_code) > WAITING_MAX:
             self._drop_one()
@@ -44,6 +48,18 @@ class JoinRequests:
         """Return the request with this check code; None if there is none, or if it has expired."""
         request = self._by_code.get(code)
         return request if request is not None and today <= request.last_day else None
+
+    def _drop_expired(self, today: int) -> None:
+        """Drop the expired requests, once a day."""
+        if today == self._swept_day:
+            return
+        self._swept_day = today
+        self._by_code = {code: one for code, one in self._by_code.items() if today <= one.last_day}
+        self._codes_by_address = {
+            address: left
+            for address, codes in self._codes_by_address.items()
+            if (left := [code for code in codes if code in self._by_code])
+        }
 
     def _drop_one(self) -> None:
         """Drop the oldest request of the network that has left the most."""

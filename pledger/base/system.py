@@ -186,6 +186,14 @@ def owner_of(path: Path) -> int:
     return path.stat().st_uid
 
 
+def is_private(path: Path) -> bool:
+    """Return whether only its owner may use a file, and that is this user, root, or the folder's owner."""
+    if sys.platform == "win32":
+        return True
+    status = path.stat()
+    return not status.st_mode & 0o077 and status.st_uid in (os.geteuid(), 0, owner_of(path.parent))
+
+
 def is_on_one_disk(path: Path, other: Path) -> bool:
     """Return whether two files or folders are on the same file system."""
     return path.stat().st_dev == other.stat().st_dev

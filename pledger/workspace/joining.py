@@ -16,6 +16,7 @@ from ledger.crypto import SigningKey
 from ledger.days import day_number
 from ledger.errors import Malformed, VerificationError
 from ledger.governance.roster import Roster
+from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import read_file, replace_file
 from pledger.client.http_client import HttpClient
 from pledger.errors import Usage
@@ -31,7 +32,7 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.workspace.public_log import CheckedNode
-from pledger.workspace.settings import Settings, WorkspaceFolder, connect_workspace, make_workspace
+from pledger.workspace.settings import Settings, Target, WorkspaceFolder, connect_workspace, make_workspace
 
 REQUEST_FILE = "join.request"
 
@@ -39,13 +40,30 @@ REQUEST_FILE = "join.request"
 def make_joined_workspace(
     home: Path, node: CheckedNode, passphrase: str, *, unit: str, is_issuer: bool
 ) -> WorkspaceFolder:
-    """Make a staff key and its workspace, and connect the workspace to a checked node."""
+    """Make a staff key and its workspace, and connect the workspace to a checked node.
+
+    Raises `VerificationError` if the roster has the node's address for another agency.
+    """
     target = node.target
+    _check_agency(target, read_checked_rosters(node.source, target.ledger_id)[-1])
     settings = Settings(
         ledger_id=target.ledger_id.hex(), agency=target.agency, unit=unit, is_issuer=is_issuer
     )
     workspace = make_workspace(home, settings, passphrase, os.urandom)
     return connect_workspace(workspace, node.source, target, node.versions)
+
+
+def _check_agency(target: Target, roster: Roster) -> None:
+    """Compare the agency that a node claims to be with the roster. An invitation names no agency."""
+    owners = [name for name, url in roster.urls.items() if url.rstrip("/") == target.url.rstrip("/")]
+    if owners and target.agency not in owners:
+        raise VerificationError(
+            "the roster has {url} as the address of {owner}, but {agency} answers there: tell the agency "
+            "that has invited you",
+            target.url,
+            owners[0],
+            target.agency,
+        )
 
 
 def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:

@@ -97,6 +97,21 @@ def test_a_wrong_answer_changes_nothing(founder: NewUser, words: tuple[str, ...]
     assert not founder.files()
 
 
+@pytest.mark.parametrize(
+    ("text", "mode", "told"),
+    [("a neighbour has put this here", 0o644, "other users"), ("1234", 0o600, "at least")],
+)
+def test_a_stored_passphrase_that_others_can_know_locks_no_new_key(
+    founder: NewUser, text: str, mode: int, told: str
+) -> None:
+    founder.home.mkdir()
+    planted = founder.home / ".pledger-agency.passphrase"
+    planted.write_text(text)
+    planted.chmod(mode)
+    assert told in founder.say("init", "--no-school", code=2)
+    assert list(founder.files()) == [planted]
+
+
 def test_a_busy_port_changes_nothing(founder: NewUser) -> None:
     with socket.create_server(("127.0.0.1", founder.port)):
         assert "choose another --url" in founder.say("init", "--url", founder.url, code=5)

@@ -113,6 +113,17 @@ def test_the_registrar_sees_that_an_applicant_claims_to_be_an_issuer(founder: Ne
     assert "no key for club-3 before" in said and "the portfolios of all schools" in said and "--yes" in said
 
 
+def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(founder: NewUser) -> None:
+    """The applicant says that it is from the club Otters, and asks for the records of school 7."""
+    code = beside(founder, "club").ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
+    for meant in (("--school", "otters"), ("--issuer", "school-7")):
+        assert "asks for --school school-7" in founder.say("admit", code, *RIGHTS, *meant, code=2)
+    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
+    assert "school-7 has staff already, and is called school-7 so far" in said
+    assert len(founder.ask("staff", "list")["staff"]) == 1
+    founder.say("admit", code, *RIGHTS, "--school", "school-7")
+
+
 def test_a_request_expires_even_if_the_node_still_shows_it(
     founder: NewUser, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -214,6 +225,17 @@ def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
     assert "is an agency already" in sport.say("join", "--agency", "sport", code=2)
 
 
+def test_a_new_invitation_hides_no_version_from_a_waiting_agency(founder: NewUser) -> None:
+    """The founder changes the roster, admits the agency, and then hands out a new invitation."""
+    (sport, code), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
+    draft, vote = founder.home / "draft.json", founder.home / "vote.sig"
+    founder.say("roster", "draft", "--next", "--last-write-day", "2090-01-01", "-o", draft)
+    founder.say("roster", "sign", draft, "-o", vote)
+    founder.say("roster", "post", draft, vote)
+    founder.say("admit", code, other, "--yes")
+    assert "may write until 2090-01-01" in sport.say("join", invitation_of(founder), "--yes")
+
+
 def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
     (sport, _), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
     twin = beside(founder, "twin")
@@ -236,6 +258,31 @@ def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
     )
     founder.say("admit", *codes, answers=["yes", "yes"])
     assert list(map(str, load_config(founder.directory).networks)) == ["10.1.2.0/24"]
+
+
+def test_an_agency_cannot_make_a_newcomer_open_its_private_network(
+    founder: NewUser, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One agency's card names an address in the newcomer's own network."""
+    monkeypatch.setattr(joining, "node_urls", lambda _: [founder.url, "http://10.1.2.3:8700"])
+    sport = beside(founder, "sport")
+    words = ("join", invitation_of(founder), "--agency", "sport", "--url", sport.url, "--no-wait")
+    assert "add --network 10.1.2.0/24" in sport.say(*words, code=2)
+    assert "will not connect to http://10.1.2.3:8700" in sport.say(*words, answers=["no"])
+    assert not load_config(sport.directory).networks
+
+
+def test_another_agency_cannot_answer_for_the_inviting_node(three: list[NewUser], nodes: Nodes) -> None:
+    """Somebody on the line leads new staff to the node of sport, which would then read their records."""
+    (district, sport, _), invitation = three, invitation_of(three[0])
+    for node in nodes.served[:2]:
+        node.stop()
+    settings = sport.directory / "node.toml"
+    settings.write_text(settings.read_text().replace(f":{sport.port}", f":{district.port}"))
+    NewUser(sport.home, district.port).serve(nodes)
+    clerk = beside(district, "clerk")
+    assert "but sport answers there" in clerk.say("join", invitation, "--school", "school-7", code=1)
+    assert not clerk.files()
 
 
 def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(

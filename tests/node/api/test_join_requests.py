@@ -14,6 +14,7 @@ from pledger.protocol.join_request import (
     JOIN_DAYS,
     JoinRequest,
     NewStaff,
+    RecoveryHolder,
     fetch_join_request,
     parse_join_request,
     sign_join_request,
@@ -72,6 +73,29 @@ def test_a_flood_pushes_out_only_its_own_requests(rosters: Rosters, monkeypatch:
     for request in flood:
         waiting.add(request.raw, "attacker", DAY)
     assert [request for request in flood if waiting.find(request.check_code, DAY)] == [honest, *flood[-7:]]
+
+
+def test_expired_requests_push_out_no_current_request(
+    rosters: Rosters, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each request of last year came from a network of its own. Two colleagues share a network."""
+    monkeypatch.setattr(join_requests, "WAITING_MAX", 8)
+    waiting, today = JoinRequests("district", rosters), DAY + 365
+    for number in range(8):
+        waiting.add(request_of(f"old {number}", rosters).raw, f"network {number}", DAY)
+    colleagues = [request_of(name, rosters, today) for name in ("anna", "boris")]
+    for request in colleagues:
+        waiting.add(request.raw, "school", today)
+    assert [waiting.find(request.check_code, today) for request in colleagues] == colleagues
+
+
+def test_an_old_offer_of_a_recovery_key_does_not_replace_the_new_offer(rosters: Rosters) -> None:
+    """All offers of one key have the same check code."""
+    waiting = JoinRequests("district", rosters)
+    old, new = (sign_join_request(RecoveryHolder(), rosters, key("notary"), day) for day in (DAY - 14, DAY))
+    for request in (old, new, old):
+        waiting.add(request.raw, "anybody", DAY)
+    assert waiting.find(new.check_code, DAY + 1) == new
 
 
 def test_a_node_cannot_put_another_request_under_a_code(rosters: Rosters) -> None:
