@@ -108,8 +108,8 @@ class _Voting:
 
 @command(
     "admit",
-    "pledger admit CODE --role clerk --until 2027-08-31",
-    "pledger admit CODE OTHER_CODE --root-key /media/stick/district.key",
+    "pledger admit CODE --role clerk --until LAST_DAY",
+    "pledger admit CODE OTHER_CODE --root-key /media/stick/root.key",
 )
 @click.argument("codes", metavar="CODE...", nargs=-1, required=True)
 @click.option("--school", metavar="CODE", help="For staff: refuse a request for any other school.")

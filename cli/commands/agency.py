@@ -58,8 +58,8 @@ from pledger.protocol.submission import (
 
 @command(
     "new",
-    "pledger agency new district-7 --title 'Wrenshire County Council' --ledger portfolio "
-    "--url http://10.0.0.7:8700 --dir district-7 --root-key /media/stick/root.key",
+    "pledger agency new lyceum --title 'Wrenshire Lyceum' --ledger portfolio --url https://lyceum.example "
+    "--dir lyceum --root-key /media/stick/lyceum.key",
 )
 @click.argument("agency")
 @click.option("--title", required=True, help="The name by which families know the agency.")
@@ -113,11 +113,7 @@ def new(
     )
 
 
-@command(
-    "passphrase",
-    "pledger agency passphrase --dir district-7",
-    "pledger agency passphrase /media/stick/root.key",
-)
+@command("passphrase", "pledger agency passphrase", "pledger agency passphrase /media/stick/root.key")
 @click.argument("files", nargs=-1, type=EXISTING_FILE)
 @click.option(
     "--new-passphrase-file",
@@ -156,11 +152,7 @@ def passphrase(
     )
 
 
-@command(
-    "card",
-    "pledger agency card --rotate witness --rotate node --dir district-7 -o card.draft",
-    "pledger agency card --rotate registrar --void-from 1:250 --dir district-7 -o card.draft",
-)
+@command("card", "pledger agency card --rotate witness --rotate node -o card.draft")
 @click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to replace.")
 @click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of one more registrar.")
 @click.option(
@@ -229,7 +221,7 @@ def sign(
     )
 
 
-@command("post", "pledger agency post card.entry --dir district-7")
+@command("post", "pledger agency post card.entry")
 @click.argument("entry_file", type=EXISTING_FILE)
 @click.option("--url", help="The node, if not at the URL in node.toml.")
 @directory_option

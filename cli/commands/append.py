@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import click
 
 from cli.terminal import output
+from cli.terminal.fields import ask_draft, ask_kind, ask_pupil, kind_named
 from cli.terminal.options import (
     again_option,
     command,
@@ -18,27 +21,28 @@ from cli.terminal.options import (
     passphrase_option,
     take_assignments,
 )
+from cli.terminal.own_node import await_own_node
 from cli.terminal.plans import known_parts, waiting_text
-from cli.terminal.prompts import open_session
+from cli.terminal.prompts import confirmed_by_person, open_session
 from cli.terminal.results import answer_of
 from pledger.drafts.cells import clean
-from pledger.errors import Usage
+from pledger.drafts.rows import Draft
+from pledger.errors import LINE_DOUBTS, Usage
 from pledger.i18n import say
 from pledger.workspace.checks import PUPIL_LEFT
 from pledger.workspace.precheck import make_plan, record_plan, refuse_plan
+from pledger.workspace.session import Session
 from pledger.workspace.submit import typed_draft
 
 
 @command(
     "append",
-    "pledger append subject_result --pupil 7a-01 school_year=2026/2027 term=q1 subject_title=ALG scale=ru5 "
-    "value=5 result_type=term",
+    'pledger append contest_award --pupil p1 title="Chess Open" result="2nd place" date=2026-11-14',
+    'pledger append volunteering --pupil p1 title="River clean-up" hours=12 date=2026-10-03',
 )
-@click.argument("kind_name", metavar="KIND")
-@click.argument("assignments", metavar="FIELD=VALUE...", nargs=-1, required=True)
-@click.option(
-    "--pupil", metavar="LOCAL_ID", required=True, help="The pupil's local id in the class register."
-)
+@click.argument("kind_name", metavar="KIND", default="")
+@click.argument("assignments", metavar="FIELD=VALUE...", nargs=-1)
+@click.option("--pupil", metavar="LOCAL_ID", default="", help="The pupil's local id in the class register.")
 @again_option
 @left_option
 @confirm_option
@@ -58,25 +62,36 @@ def append_command(
 ) -> None:
     """Record one fact about one pupil.
 
-    KIND is a kind in the record schema. If a field is missing, the command names it and its possible values;
-    org_id is filled in.
+    pledger kinds lists the kinds and their fields, and pledger pupils the local ids. In a terminal the
+    command asks for what is missing.
     """
     cells = take_assignments(assignments)
     with open_session(home, passphrase_file) as session:
-        kind = session.record_schema.kinds.get(kind_name)
-        if kind is None:
-            raise Usage(
-                "unknown kind {name}; the kinds are {kinds}",
-                repr(kind_name),
-                ", ".join(session.record_schema.kinds),
-            )
-        draft = typed_draft(session, kind.name, clean(pupil), cells, say("command line"))
+        draft = _draft(session, kind_name, clean(pupil), cells)
         confirmed += (PUPIL_LEFT,) if draft.local_id in left else ()
-        plan = make_plan(session, [draft], offline=offline, again=again, confirmed=confirmed)
+        if not offline:
+            await_own_node(session.workspace)
+        check = partial(make_plan, session, [draft], offline=offline, again=again)
+        plan = check(confirmed=confirmed)
+        if answered := confirmed_by_person(plan.problems, LINE_DOUBTS):
+            plan = check(confirmed={*confirmed, *answered})
         recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
     answer = answer_of(recording)
     parts = (*known_parts(plan), *([waiting_text(plan)] if plan.waiting else []), *answer.parts)
-    output.show_answer(replace(answer, parts=parts), kind=kind.name)
+    output.show_answer(replace(answer, parts=parts), kind=draft.kind)
 
 
 COMMANDS = [append_command]
+
+
+def _draft(session: Session, kind_name: str, local_id: str, cells: Mapping[str, str]) -> Draft:
+    """Return the draft of the typed record. In a terminal, ask for the kind, the pupil and missing fields."""
+    if output.is_attended():
+        kind_name = kind_name or ask_kind(session.record_schema)
+        local_id = local_id or ask_pupil(session.register)
+    if not (kind_name and local_id):
+        raise Usage("name the kind and the pupil: pledger append KIND --pupil LOCAL_ID FIELD=VALUE...")
+    kind = kind_named(session.record_schema, kind_name)
+    if output.is_attended() and local_id in session.register.pupils:
+        return ask_draft(session, kind, local_id, cells)
+    return typed_draft(session, kind.name, local_id, cells, say("command line"))

@@ -58,7 +58,7 @@ def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated
     return click.option("--keys", required=is_required, type=FOLDER, help=help_text)
 
 
-@command("backup", "pledger node backup --dir district-7 --to /backup --keys /media/apart/district-7")
+@command("backup", "pledger node backup --to /backup --keys /media/apart")
 @directory_option
 @click.option("--to", "folder", required=True, type=FOLDER, help="The folder for backups, one file each.")
 @_keys_option()
@@ -99,10 +99,8 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
 
 @command(
     "restore",
-    "pledger node restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --check",
-    "pledger node restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --dir "
-    "district-7 --root-key /media/stick/root.key",
-    "pledger node restore --dir district-7 --root-key /media/stick/root.key",
+    "pledger node restore BACKUP --keys /media/apart --check",
+    "pledger node restore BACKUP --keys /media/apart --dir restored --root-key /media/stick/root.key",
 )
 @click.argument("file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @_keys_option(is_required=False)
@@ -263,9 +261,7 @@ def _time_text(seconds: int) -> str:
 
 @command(
     "copy",
-    "pledger node store copy --log-store postgresql://node@db/log --key-store postgresql://node@vault/keys "
-    "--dir district-7",
-    "pledger node store copy --dir district-7",
+    "pledger node store copy --log-store postgresql://node@db/log --key-store postgresql://node@vault/keys",
 )
 @directory_option
 @click.option("--log-store", type=ADDRESS, default="", help="An empty database for logs and records.")

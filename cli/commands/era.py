@@ -96,8 +96,8 @@ def decision_options(function: Any) -> Any:
 
 @command(
     "plan",
-    "pledger repair plan --dir district-7 -o era.draft",
-    "pledger repair plan --dir district-7 --reason key_stolen --rotate node --rotate witness -o era.draft",
+    "pledger repair plan --reason restored",
+    "pledger repair plan --reason key_stolen --rotate node --rotate witness -o era.draft",
 )
 @decision_options
 @click.option(
@@ -166,8 +166,8 @@ def sign(
 
 @command(
     "open",
-    "pledger repair open era.entry --dir district-7",
-    "pledger repair open --dir district-7 --root-key /media/stick/root.key",
+    "pledger repair open era.entry",
+    "pledger repair open --reason key_lost --root-key /media/stick/root.key",
 )
 @click.argument("entry_file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @decision_options

@@ -44,7 +44,7 @@ OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_
 @command(
     "join",
     "pledger join INVITATION --school school-7",
-    "pledger join INVITATION --agency lyceum --url https://lyceum.example --keys-to /media/stick",
+    "pledger join INVITATION --agency lyceum --keys-to /media/stick",
     "pledger join INVITATION --recovery --keys-to /media/stick",
 )
 @click.argument("invitation", type=ADDRESS, default="")

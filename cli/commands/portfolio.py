@@ -1,19 +1,24 @@
-"""``pledger portfolio --shared``: shows records that a family of another agency shares, and reminds users to
-destroy notes."""
+"""``pledger portfolio``: prints a pupil's records, or those that a family of another agency shares."""
 
 from __future__ import annotations
+
+from dataclasses import asdict
 
 import click
 
 from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.options import command
+from cli.terminal.own_node import await_own_node
 from cli.terminal.prompts import with_session
+from ledger.records.record_types import RecordSchema
 from pledger.errors import Usage
-from pledger.i18n import headings, say, translated
+from pledger.i18n import headings, say, say_word, translated
 from pledger.protocol.messages import ProblemAnswer
+from pledger.spoken import UNTOLD, spoken, value_text
 from pledger.spoken import line_of as record_line
-from pledger.spoken import spoken
+from pledger.workspace.portfolio import SignedRecord, fetch_portfolio, waiting_records
+from pledger.workspace.pupil import Pupil
 from pledger.workspace.session import Session
 from pledger.workspace.sharing import (
     destroy_reminder,
@@ -24,36 +29,82 @@ from pledger.workspace.sharing import (
 )
 
 
-@command(
-    "portfolio",
-    "pledger portfolio --shared 1234567890123452 --at district",
-    "pledger portfolio --shared",
-    "pledger portfolio --shared 3452 --destroyed",
-)
-@click.argument("digits", metavar="[NUMBER]", nargs=-1)
-@click.option(
-    "--shared",
-    is_flag=True,
-    required=True,
-    expose_value=False,
-    help="Show what a family of another agency shares with yours.",
-)
+@command("portfolio", "pledger portfolio p1", "pledger portfolio --shared")
+@click.argument("words", metavar="LOCAL_ID | --shared [NUMBER]", nargs=-1)
+@click.option("--shared", is_flag=True, help="Show what a family of another agency shares with yours.")
 @click.option("--at", "agency", metavar="AGENCY", help="The agency where the child's records are.")
 @click.option(
     "--destroyed", "is_destroyed", is_flag=True, help="Confirm that all notes of these records are destroyed."
 )
 @with_session
 def portfolio_command(
-    session: Session, digits: tuple[str, ...], agency: str | None, is_destroyed: bool
+    session: Session, words: tuple[str, ...], shared: bool, agency: str | None, is_destroyed: bool
 ) -> None:
-    """Show what a family of another agency shares with yours, by the number that it gave you.
+    """Show a pupil's records in words, with their state. The family sees that you looked.
 
-    NUMBER has 16 digits, with or without spaces. The family sees that you looked. Nothing is stored here: if
-    you write something down, you are asked to destroy it as soon as the family ends the share. Without a
-    NUMBER you see which shares have ended. For a number that was used before, the last four digits are enough
-    for --destroyed.
+    A record is waiting until the node has it, then accepted, and certified once other agencies have cosigned
+    it.
+
+    With --shared, NUMBER is the 16 digits that a family of another agency gave you, with or without spaces.
+    Nothing is stored here: if you write something down, you are asked to destroy it as soon as the family
+    ends the share. Without a NUMBER you see which shares have ended. For a number that was used before, the
+    last four digits are enough for --destroyed.
     """
-    number = "".join(digits)
+    if not shared and (agency or is_destroyed or len(words) != 1):
+        raise Usage("name one pupil by the local id, or add --shared for a family's number")
+    await_own_node(session.workspace)
+    if shared:
+        _follow_share(session, "".join(words), agency, is_destroyed=is_destroyed)
+    else:
+        _show_portfolio(session, session.child(words[0]))
+
+
+def _show_portfolio(session: Session, pupil: Pupil) -> None:
+    """Print the pupil's records at the node, and those that wait in the outbox."""
+    if (failed := session.follow().failed) is not None:
+        raise failed
+    session.screen.tell(*session.look_after().news())
+    session.fetch_family_news()
+    waiting = waiting_records(session, pupil)
+    is_at_node = pupil.local_id in session.settled.pupils
+    records = [*(fetch_portfolio(session, pupil) if is_at_node else ()), *waiting]
+    rows = [
+        (
+            record.period,
+            spoken("title", record.kind),
+            _line(record, session.record_schema),
+            say_word("state", record.state),
+            record.id[:16],
+        )
+        for record in records
+    ]
+    output.show(
+        {"pupil": pupil.local_id, "records": list(map(asdict, records))},
+        f"{pupil.name}, {pupil.class_name}",
+        Table(columns=headings(["period", "kind", "what", "state", "record"]), rows=rows),
+    )
+
+
+def _line(record: SignedRecord, record_schema: RecordSchema) -> str:
+    """Return a record's values in the order of its kind. A number is preceded by its label."""
+    order = record_schema.kinds[record.kind].fields
+    names = (
+        name
+        for name in dict.fromkeys([*order, *record.fields])
+        if name in record.fields and name not in UNTOLD
+    )
+    texts = (
+        f"{spoken('label', name)}: {value}"
+        if isinstance(value := record.fields[name], int)
+        else value_text(name, value, record.fields)
+        for name in names
+    )
+    return ", ".join([*texts, *([f"({record.issuer})"] if record.issuer else [])])
+
+
+def _follow_share(session: Session, number: str, agency: str | None, *, is_destroyed: bool) -> None:
+    """Show the records behind a number, confirm that notes are destroyed, or list the shares that have
+    ended."""
     if not number:
         if agency or is_destroyed:
             raise Usage("say which number: pledger portfolio --shared NUMBER --at AGENCY")

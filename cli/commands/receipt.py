@@ -39,8 +39,8 @@ PROOF_BYTES_MAX = 1024 * 1024
 
 @command(
     "wait",
-    "pledger outbox wait ENTRY -o marks.tlog-proof",
-    "pledger outbox wait old.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger 3f9c...",
+    "pledger outbox wait ENTRY -o award.tlog-proof",
+    "pledger outbox wait award.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger LEDGER_ID",
 )
 @click.argument("entry", metavar="ENTRY|FILE")
 @click.option("-o", "target", required=True, type=FILE)

@@ -26,7 +26,7 @@ from pledger.errors import Usage
 url_option = click.option("--url", help="Ask the node at this URL instead of reading files.")
 
 
-@command("list", "pledger repair list --dir district-7", "pledger repair list --url http://127.0.0.1:8700")
+@command("list", "pledger repair list", "pledger repair list --url http://127.0.0.1:8700")
 @url_option
 @directory_option
 def list_command(url: str | None, directory: Path) -> None:
@@ -53,7 +53,7 @@ def list_command(url: str | None, directory: Path) -> None:
         output.finish(output.INCOMPLETE)
 
 
-@command("show", "pledger repair show sport:1 --dir district-7")
+@command("show", "pledger repair show district:1")
 @click.argument("log", metavar="AGENCY[:ERA]")
 @url_option
 @directory_option
@@ -63,7 +63,7 @@ def show(log: str, url: str | None, directory: Path) -> None:
     output.show(fork.value, *_describe_fork(fork))
 
 
-@command("export", "pledger repair export sport:1 --dir district-7 -o sport.fork")
+@command("export", "pledger repair export district:1 -o district.fork")
 @click.argument("log", metavar="AGENCY[:ERA]")
 @click.option("-o", "target", required=True, type=FILE, help="The evidence: one file under 4 KiB.")
 @url_option

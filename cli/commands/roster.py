@@ -94,8 +94,8 @@ shorten_option = click.option(
 
 @command(
     "draft",
-    "pledger roster draft a/agency.json b/agency.json c/agency.json -o roster.json",
-    "pledger roster draft --next d/agency.json --leave c --dir a -o roster-2.json",
+    "pledger roster draft lyceum/agency.json --recovery-key KEY -o roster.json",
+    "pledger roster draft --next --record-schema russia -o roster-2.json",
 )
 @click.argument("agencies", nargs=-1, type=EXISTING_FILE)
 @click.option("-o", "target", required=True, type=FILE)
@@ -192,8 +192,8 @@ def recovery_key_command(
 
 @command(
     "sign",
-    "pledger roster sign roster.json --dir district-7 --root-key /media/stick/root.key -o district-7.sig",
-    "pledger roster sign next.json --previous roster.json --recovery-key-file recovery.key -o recovery.sig",
+    "pledger roster sign roster.json --dir lyceum --root-key /media/stick/lyceum.key -o lyceum.sig",
+    "pledger roster sign roster-2.json --root-key /media/stick/root.key -o district.sig",
 )
 @click.argument("roster_file", type=EXISTING_FILE)
 @click.option("-o", "target", required=True, type=FILE)
@@ -271,9 +271,7 @@ def post(roster_file: Path, signatures: Sequence[Path], directory: Path) -> None
 
 
 @command(
-    "finish",
-    "pledger roster finish roster.json a.sig b.sig c.sig --dir a",
-    "pledger roster finish roster-2.json a.sig b.sig --dir d --from http://10.0.0.7:8700 --ledger 3f9c...",
+    "finish", "pledger roster finish roster.json lyceum.sig --dir lyceum --root-key /media/stick/lyceum.key"
 )
 @click.argument("roster_file", type=EXISTING_FILE)
 @click.argument("signatures", nargs=-1, required=True, type=EXISTING_FILE)
@@ -337,7 +335,7 @@ def finish(
     )
 
 
-@command("show", "pledger roster show roster.json", "pledger roster show roster-2.json --dir district-7")
+@command("show", "pledger roster show roster.json", "pledger roster show roster-2.json")
 @click.argument("roster_file", type=EXISTING_FILE)
 @previous_option
 @directory_option

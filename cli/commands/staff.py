@@ -77,7 +77,7 @@ if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry
 
 
-@command("list", "pledger staff list", "pledger staff list --agency-dir district")
+@command("list", "pledger staff list")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
@@ -183,8 +183,8 @@ def agency_options(function: Decorated) -> Decorated:
 
 @command(
     "grant",
-    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --town Marlbrook "
-    "--kinds all --from 2026-09-01 --until 2027-08-31 --agency-dir district",
+    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --kinds all --from "
+    "2026-09-01 --until LAST_DAY",
 )
 @click.argument("key", type=HEX32)
 @click.option("--role", required=True, help="A role in the record schema, such as clerk.")
@@ -269,7 +269,7 @@ def _advise_second_key(unit: str) -> None:
     )
 
 
-@command("revoke", "pledger staff revoke KEY --suspect-from 1:250 --agency-dir district")
+@command("revoke", "pledger staff revoke KEY")
 @click.argument("key", type=HEX32)
 @click.option("--suspect-from", type=LOG_PLACE, help="Entries of the key from here on are marked suspect.")
 @agency_options
@@ -312,7 +312,6 @@ def _show_sent(sent: SentEntry, value: dict[str, Any], line: str) -> None:
     "lost",
     "pledger staff lost",
     "pledger staff lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
-    "pledger staff lost --key KEY --since 2026-11-20   (stolen: on a colleague's computer)",
 )
 @click.option("--key", type=HEX32, help="The lost public key, if it is not that of this workspace.")
 @click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
@@ -427,10 +426,7 @@ numbers are rounded."""
 COLUMNS = ("school", "state", "records", "records_before")
 
 
-@command(
-    "recorded",
-    "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv --agency-dir district",
-)
+@command("recorded", "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv")
 @click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
 @click.option(
     "--like",

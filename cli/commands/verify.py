@@ -1,4 +1,4 @@
-"""``pledger verify`` checks the logs of a ledger, or a single proof, starting with the ledger id.
+"""``pledger verify`` checks the logs of a ledger, or a single file, starting with the ledger id.
 
 The command needs a network only for addresses, and trusts no node: the ledger id proves the rosters, the
 rosters prove the keys, and the keys prove the data.
@@ -7,6 +7,7 @@ rosters prove the keys, and the keys prove the data.
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +15,11 @@ import click
 
 from cli.terminal import output
 from cli.terminal.answer import Table
+from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.options import ADDRESS, EXISTING_FILE, HEX32, command
+from cli.terminal.options import ADDRESS, EXISTING_FILE, command, home_option
 from cli.terminal.saved_verdict import verify_saved
+from cli.terminal.trust import Trust, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
 from ledger.forks.evidence import is_evidence
 from ledger.records.credential import is_award
@@ -32,25 +35,32 @@ from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.audit import verify_place
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated, translated_under
+from pledger.protocol.invitation import is_invitation
 
 PROBLEMS_SHOWN = 12
 """Most problems in the text for people. ``--json`` shows all of them."""
+BEGINNING_BYTES = 1024
+"""Enough to tell which sort of file a file is."""
 PROOF_BYTES_MAX = 1024 * 1024
 POLICY_BYTES_MAX = 1024 * 1024
 
 
 @command(
     "verify",
-    "pledger verify dossier.zip --ledger 3f9c...",
-    "pledger verify http://127.0.0.1:8700 --ledger 3f9c... --level certified",
-    "pledger verify s3://ledger/tree --ledger 3f9c... --dask tcp://scheduler:8786",
-    "pledger verify award.json --keys dossier.zip --ledger 3f9c...",
-    "pledger verify held.json other.json --keys dossier.zip --ledger 3f9c...",
-    "pledger verify - --keys dossier.zip --ledger 3f9c... < award.json",
+    "pledger verify",
+    "pledger verify INVITATION",
+    "pledger verify dossier.zip --ledger LEDGER_ID",
+    "pledger verify award.json --ledger INVITATION",
+    "pledger verify award.json --keys dossier.zip --ledger LEDGER_ID",
 )
-@click.argument("target", type=ADDRESS, metavar="PATH|URL|FILE")
+@click.argument("target", type=ADDRESS, metavar="[INVITATION|PATH|URL]", required=False)
 @click.argument("other", type=EXISTING_FILE, metavar="[FILE]", required=False)
-@click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
+@click.option(
+    "--ledger",
+    type=ADDRESS,
+    metavar="ID|INVITATION",
+    help="The ledger id (64 hex digits) or an invitation; otherwise this computer's ledger.",
+)
 @click.option(
     "--keys",
     type=ADDRESS,
@@ -63,41 +73,83 @@ POLICY_BYTES_MAX = 1024 * 1024
     help="Let the cluster of this Dask scheduler check signatures. It must be your own: its answers are "
     "trusted, and it can run code here.",
 )
+@home_option
 def verify(
-    target: str, other: Path | None, ledger_id: bytes, keys: str | None, level: Level, dask: str | None
+    target: str | None,
+    other: Path | None,
+    ledger: str | None,
+    keys: str | None,
+    level: Level,
+    dask: str | None,
+    home: Path,
 ) -> None:
-    """Verify a dossier, a directory, a node or a single proof against a ledger id.
+    """Verify a whole ledger: your own, that of an invitation, or a dossier, folder or node. Needs no
+    passphrase.
 
-    FILE can also be the evidence of a fork, or what a family got with "Save everything as a file". A second
-    file of the same child, or the proof of a record (pledger prove --for-family), shows whether the node
-    hides records.
+    PATH can also be a single file that pledger has written: a proof, an award, a receipt, the evidence of a
+    fork, a roster or a signed card. Give - to read a proof from standard input.
 
-    Give - instead of a path to read a proof from standard input.
+    For what a family got with "Save everything as a file", a second FILE shows whether the node hides
+    records: another file of the same child, or the proof of a record (pledger prove --for-family).
     """
-    data = _read_single(target)
-    if data is None:
-        if keys is not None or other is not None:
-            raise Usage("--keys is only for a proof, and {target} is not a proof", target)
-        _show_verdict(target, _verify_logs(target, ledger_id, level, dask))
+    data = None if target is None else _read_single(target)
+    if target is not None and data is not None and is_key_file(data):
+        _show_file(target, key_file_text(Path(target)))
         return
-    if dask is not None:
-        raise Usage("a proof is one signature: no cluster is needed")
+    if target is not None and is_invitation(target):
+        if ledger is not None:
+            raise Usage("an invitation names its ledger: leave out --ledger")
+        target, ledger = None, target
+    trust = own_trust(home) if ledger is None else named_trust(ledger)
+    url = trust.invitation.url if trust.invitation else None
+    if target is not None and data is not None:
+        if dask is not None:
+            raise Usage("a proof is one signature: no cluster is needed")
+        _verify_single(target, data, other, trust, keys or url, level)
+        return
+    if (place := target or url) is None:
+        raise Usage("a ledger id does not say where the ledger is: add a dossier, a folder or a node's URL")
+    if keys is not None or other is not None:
+        raise Usage("--keys is only for a proof, and {target} is not a proof", place)
+    notes = await_own_entries(home) if target is None and trust.own_folder == home else []
+    _show_verdict(place, _verify_logs(place, trust.ledger_id, level, dask), trust, notes)
+
+
+def _verify_single(
+    target: str, data: bytes, other: Path | None, trust: Trust, keys: str | None, level: Level
+) -> None:
+    """Verify the content of one file with the ledger's keys at ``keys``, and print the verdict."""
     if keys is None:
         raise Usage(
             "a proof does not contain the log's key: add --keys with a dossier, a URL or a tlog-policy"
         )
-    if other is not None or is_saved(data):
-        second = {} if other is None else {str(other): read_file(other, bytes_max=FILE_BYTES_MAX)}
-        verify_saved({target: data, **second}, keys, ledger_id)
-    elif is_evidence(data):
-        verify_evidence(data, keys, ledger_id)
+    if other is None and (judge := judge_of(target, data)):
+        _show_file(target, judge(trust.rosters_at(keys)), *trust.limits())
+        return
+    if other is None and not (is_saved(data) or is_evidence(data)):
+        _show_verdict(target, _verify_proof(data, trust.ledger_id, keys, level), trust)
+        return
+    if trust.invitation is not None and not (Path(keys) / "node.toml").is_file():
+        trust.rosters_at(keys)
+    output.remark(*trust.limits())
+    if is_evidence(data) and other is None:
+        verify_evidence(data, keys, trust.ledger_id)
     else:
-        _show_verdict(target, _verify_proof(data, ledger_id, keys, level))
+        second = {} if other is None else {str(other): read_file(other, bytes_max=FILE_BYTES_MAX)}
+        verify_saved({target: data, **second}, keys, trust.ledger_id)
 
 
-def _show_verdict(target: str, report: Report) -> None:
-    """Print a report, and end the program with the exit code for its verdict."""
-    _show_report(target, report.value())
+def _show_file(target: str, what: str, *notes: str) -> None:
+    """Print that a file is valid, and what it is."""
+    verdict = say_word("verdict", "verified").upper()
+    value = {"verdict": "verified", "file": target, "what": translated(what), "notes": notes}
+    output.show(value, f"{verdict}: {target}", translated(what), *notes)
+
+
+def _show_verdict(target: str, report: Report, trust: Trust, notes: Sequence[str] = ()) -> None:
+    """Print a report with its limits, and end the program with the exit code for its verdict."""
+    report = trust.applied_to(report)
+    _show_report(target, report.value(), [*notes, *trust.limits(report.founders)])
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
@@ -112,15 +164,18 @@ def _verify_logs(target: str, ledger_id: bytes, level: Level, dask: str | None) 
 
 
 def _read_single(target: str) -> bytes | None:
-    """Return the content of a proof, an award, evidence or a family's file; None for a whole ledger.
+    """Return the content of a single file, such as a proof; None for a whole ledger.
 
     With "-" the file comes from standard input, so the pupil's data in it need not be stored on a disk.
     """
     if target == "-":
         data = sys.stdin.buffer.read(FILE_BYTES_MAX + 1)
     else:
-        beginning = b"" if is_address(target) else _first_bytes(Path(target))
-        if not any(is_sort(beginning) for is_sort in (is_proof, is_award, is_saved, is_evidence)):
+        beginning = b"" if is_address(target) or is_invitation(target) else _first_bytes(Path(target))
+        check_is_public(target, beginning)
+        if not any(
+            is_sort(beginning) for is_sort in (is_proof, is_award, is_saved, is_evidence, is_entry_file)
+        ):
             return None
         with Path(target).open("rb") as stream:
             data = stream.read(FILE_BYTES_MAX + 1)
@@ -143,7 +198,7 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
         return verify_proof(proof, source, ledger_id, verify_many, level, award)
 
 
-def _show_report(target: str, report: dict[str, Any]) -> None:
+def _show_report(target: str, report: dict[str, Any], notes: Sequence[str]) -> None:
     """Print the verifier's report, as text or as JSON."""
     logs = [[log["origin"], log["size"], log["certified_size"], log["root"]] for log in report["logs"]]
     problems = [
@@ -186,7 +241,7 @@ def _show_report(target: str, report: dict[str, Any]) -> None:
     parts += [say("note: {text}", translated(warning)) for warning in report["warnings"][:PROBLEMS_SHOWN]]
     if (more := len(report["warnings"]) - PROBLEMS_SHOWN) > 0:
         parts.append(say("and {count} more notes (--json lists them)", more))
-    output.show({**report, "said": _translated_texts(report)}, *parts)
+    output.show({**report, "said": {**_translated_texts(report), "notes": notes}}, *parts, *notes)
 
 
 def _translated_texts(report: dict[str, Any]) -> dict[str, list[str]]:
@@ -211,11 +266,11 @@ def _record_table(shown: dict[str, Any]) -> Table:
 
 
 def _first_bytes(path: Path) -> bytes:
-    """Return the first 64 bytes of a file; empty bytes if there is no file."""
+    """Return the first bytes of a file; empty bytes if there is no file."""
     if not path.is_file():
         return b""
     with path.open("rb") as stream:
-        return stream.read(64)
+        return stream.read(BEGINNING_BYTES)
 
 
 def _is_policy(path: Path) -> bool:

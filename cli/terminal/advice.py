@@ -21,6 +21,8 @@ ADVICE: Mapping[str, Sentence] = {
         "then import the list again: it names the rows that were withdrawn"
     ),
     "fact.withdrawn": Sentence("if it is right after all, add --again, else delete the row"),
+    "pupil.namesake": Sentence("if it is another child, add --confirm pupil.namesake"),
+    "pupil.returning": Sentence("if the child comes back, add --confirm pupil.returning"),
     "author.unknown": Sentence(
         "have the registrar grant your key, then pledger outbox send --again; or type pledger outbox "
         "discard ENTRY, then a colleague imports the list"

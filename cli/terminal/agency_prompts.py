@@ -15,6 +15,7 @@ from ledger.governance.events import Card
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.errors import Usage
+from pledger.i18n import say
 
 NODE_KEYS = "the node's keys"
 """How commands name the keys of node and registrar when they ask for the passphrase."""
@@ -32,7 +33,9 @@ registrar_option = click.option(
 def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     """Return the root key in a key file; raise `Usage` before asking if the file has no root key."""
     check_root_key_file(path)
-    return read_root_key(path, take_passphrase(root_passphrase_file, f"the root key in {path}", is_root=True))
+    return read_root_key(
+        path, take_passphrase(root_passphrase_file, say("the root key in {path}", path), is_root=True)
+    )
 
 
 def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:

@@ -88,7 +88,7 @@ def verify(
         warnings += agency.warnings()
     logs = [log for agency in agencies for log in agency.mains]
     public, private = sum(log.records_public for log in logs), sum(log.records_private for log in logs)
-    return Report(
+    found = Report(
         ledger_id=ledger_id,
         logs=tuple(line for agency in agencies for line in agency.reports()),
         entries=sum(log.state.size for log in logs),
@@ -97,6 +97,7 @@ def verify(
         problems=tuple(problems),
         warnings=(*warnings, *_unread_warnings(names, rosters, agencies)),
     )
+    return report.with_rosters(found, rosters)
 
 
 def open_agencies(

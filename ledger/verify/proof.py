@@ -39,6 +39,7 @@ from ledger.verify.report import (
     problem_report,
     problems_of,
     with_problem,
+    with_rosters,
 )
 from ledger.verify.rosters import read_rosters
 
@@ -103,7 +104,7 @@ def verify_proof(
     report = _with_theft_problem(report, own, log.wanted_leaf, Place(origin.era, proof.index))
     if award is not None:
         report = _with_award_problem(report, award, own, rosters)
-    return _with_log_problems(report, own, log.wanted_leaf)
+    return with_rosters(_with_log_problems(report, own, log.wanted_leaf), rosters)
 
 
 def verify_with_key(

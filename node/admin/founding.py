@@ -98,7 +98,12 @@ def open_first_workspace(
     Raises `Usage` if the folder has the workspace of another ledger or school.
     """
     agency = open_agency(config.directory)
-    settings = Settings(ledger_id=agency.target.ledger_id.hex(), agency=config.agency, unit=clerk.scope.unit)
+    settings = Settings(
+        ledger_id=agency.target.ledger_id.hex(),
+        agency=config.agency,
+        unit=clerk.scope.unit,
+        has_own_node=True,
+    )
     if (clerk.home / KEY_FILE).exists():
         workspace = open_workspace(clerk.home)
         if (workspace.settings.ledger_id, workspace.settings.unit) != (settings.ledger_id, settings.unit):

@@ -20,7 +20,13 @@ from dataclasses import dataclass
 from ledger.errors import Malformed, VerificationError
 from ledger.governance.roster import Roster
 from ledger.log.layout import RosterPath, Source, format_tree_path, read_file
+from ledger.sentence import Sentence
 from ledger.verify.rosters import read_checked_rosters
+
+OTHER_HISTORY = Sentence(
+    "the roster that the invitation names is not among these versions: they are out of date, or a second "
+    "history of the ledger"
+)
 
 _HASH_BYTES = 32
 _CHECKSUM_BYTES = 2
@@ -64,10 +70,7 @@ class Invitation:
     def check_rosters(self, rosters: Sequence[Roster]) -> None:
         """Raise `VerificationError` unless a checked chain of rosters has the invitation's two hashes."""
         if rosters[0].hash != self.ledger_id or all(roster.hash != self.roster_hash for roster in rosters):
-            raise VerificationError(
-                "the roster that the invitation names is not among these versions: they are out of "
-                "date, or a second history of the ledger"
-            )
+            raise VerificationError(OTHER_HISTORY)
 
     def read_rosters(self, source: Source) -> list[Roster]:
         """Return all roster versions in ``source``; raise `LedgerError` unless they fit the invitation."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Literal
+from typing import Literal, TypeAlias
 
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault, clean
@@ -35,6 +35,10 @@ _DOUBTS: Mapping[ChildState, str] = {
     "here": "pupil.other_class",
 }
 """The code of the question that a child in each state can raise."""
+CHILD_DOUBTS = (_DOUBTS["namesake"], _DOUBTS["back"])
+"""The questions whose answer yes leads to an enrolment."""
+
+EntryType: TypeAlias = Literal["new", "transfer", "re_entry", "next_year", "other"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +57,7 @@ class Newcomer:
     """The class with the number of its year, such as ``10A``. Only this number is recorded."""
     since: datetime.date = field(kw_only=True)
     """The first day in this class."""
-    how: Literal["new", "transfer", "re_entry", "next_year", "other"] = field(kw_only=True)
+    how: EntryType = field(kw_only=True)
     confirmed: Collection[str] = field(default=(), kw_only=True)
     """Codes of the doubts that a person has answered with "it is right", such as ``pupil.namesake``."""
 

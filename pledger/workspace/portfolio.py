@@ -81,6 +81,15 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
     return sorted(records, key=lambda record: record.period)
 
 
+def waiting_records(session: Session, pupil: Pupil) -> list[SignedRecord]:
+    """Return a pupil's records that are signed here and not sent yet, also corrections and withdrawals."""
+    entries = session.outbox.waiting()
+    records = (
+        record for stored in entries for record in stored.records if record.pseudonym == pupil.pseudonym
+    )
+    return list(signed_records(session.register, entries, records))
+
+
 def signed_records(
     register: Register, entries: Sequence[OutboxEntry], records: Iterable[Record]
 ) -> Iterator[SignedRecord]:

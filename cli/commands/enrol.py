@@ -1,0 +1,199 @@
+"""``pledger enrol``: enrols one pupil, and prints the model notice."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import get_args
+
+import click
+
+from cli.terminal import output
+from cli.terminal.answer import Table
+from cli.terminal.options import ADDRESS, ISO_DATE, command, offline_option
+from cli.terminal.own_node import await_own_node
+from cli.terminal.prompts import confirmed_by_person, with_session
+from cli.terminal.results import answer_of
+from ledger.records.record_types import school_year
+from pledger.base.files import hash_file
+from pledger.drafts.cells import clean
+from pledger.errors import Usage
+from pledger.i18n import headings, say
+from pledger.protocol.messages import Unreachable
+from pledger.spoken import spoken, value_text
+from pledger.workspace.enrolment import Enrolment, ShownNotice, record_enrolment
+from pledger.workspace.newcomers import CHILD_DOUBTS, EntryType, Newcomer, read_newcomers
+from pledger.workspace.notice import ModelNotice, model_notice
+from pledger.workspace.precheck import make_plan, refuse_plan
+from pledger.workspace.pupil import LEVEL, Pupil
+from pledger.workspace.registration import refresh_registration, registration
+from pledger.workspace.session import Session
+
+MODEL = "model"
+"""The value of ``--notice`` that stands for the model notice."""
+
+
+@command(
+    "enrol",
+    'pledger enrol p2 "Tobias Quillfeather" --class 10A',
+    'pledger enrol p3 "Ada Byron" --class 7B --since 2026-09-01 --notice model --shown-on 2026-08-28',
+    "pledger enrol --print-notice",
+)
+@click.argument("local_id", metavar="LOCAL_ID", required=False)
+@click.argument("name", required=False)
+@click.option("--class", "class_name", metavar="CLASS", help="The class, with the number of its year.")
+@click.option(
+    "--since", type=ISO_DATE, help="The first day in this class; otherwise the start of the school year."
+)
+@click.option(
+    "--how",
+    type=click.Choice(get_args(EntryType)),
+    help="How the pupil came; otherwise new in a first class, re_entry after leaving, else transfer.",
+)
+@click.option(
+    "--notice",
+    type=ADDRESS,
+    metavar="FILE|model",
+    help="The notice that the family was given: your own file, or the model notice.",
+)
+@click.option("--shown-on", type=ISO_DATE, help="The day on which the family was given the notice.")
+@click.option(
+    "--print-notice", is_flag=True, help="Print the model notice with the school's name, and enrol nobody."
+)
+@click.option(
+    "--confirm",
+    "confirmed",
+    type=click.Choice(CHILD_DOUBTS),
+    multiple=True,
+    help="Answer a question about the pupil with yes, such as that about a namesake.",
+)
+@offline_option
+@with_session
+def enrol_command(
+    session: Session,
+    local_id: str | None,
+    name: str | None,
+    class_name: str | None,
+    since: datetime.date | None,
+    how: EntryType | None,
+    notice: str | None,
+    shown_on: datetime.date | None,
+    print_notice: bool,
+    confirmed: Sequence[str],
+    offline: bool,
+) -> None:
+    """Enrol one pupil. LOCAL_ID is the school's own number for the pupil.
+
+    The family must get a notice first. In a terminal the command shows what it will sign, and asks whether
+    they have got it. A script names --notice and --shown-on. Name and local id stay on this computer. For a
+    whole class use pledger import.
+    """
+    if not offline:
+        await_own_node(session.workspace)
+    if print_notice:
+        model = _model_notice(session, offline=offline)
+        output.show({"text": model.text, "sha256": model.hash.hex()}, *model.text.splitlines())
+        return
+    if local_id is None or name is None or class_name is None:
+        raise Usage('name the pupil and the class, such as: pledger enrol p1 "Ada Byron" --class 10A')
+    is_asked = notice is None or shown_on is None
+    if is_asked and not output.is_attended():
+        raise Usage(
+            "there is no terminal to ask whether the family has got the notice: add --shown-on DATE, and "
+            "--notice FILE or --notice model (pledger enrol --print-notice prints that text)"
+        )
+    shown, notice_file = _notice(session, notice, shown_on or session.now().date(), offline=offline)
+    values = (clean(local_id), clean(name), clean(class_name))
+    how = how or _usual_entry(class_name, session.register.pupils.get(values[0]))
+    newcomer = Newcomer(
+        *values,
+        since=since or min(_start_of_school_year(session.now().date()), shown.shown_on),
+        how=how,
+        confirmed=confirmed,
+    )
+    enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
+    if answered := confirmed_by_person(enrolment.problems, CHILD_DOUBTS):
+        newcomer = replace(newcomer, confirmed=(*confirmed, *answered))
+        enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
+    _sign(session, enrolment, shown, notice_file, is_asked=is_asked, offline=offline)
+
+
+COMMANDS = [enrol_command]
+
+
+def _sign(
+    session: Session,
+    enrolment: Enrolment,
+    notice: ShownNotice,
+    notice_file: Path,
+    *,
+    is_asked: bool,
+    offline: bool,
+) -> None:
+    """Check the enrolment of one child at the node, show its values, sign it, and print the result."""
+    plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=offline, again=True)
+    if plan.problems:
+        output.show_answer(answer_of(refuse_plan(plan)), enrolled=0)
+        return
+    if not enrolment.chosen:
+        output.show({"enrolled": 0}, say("{name} is enrolled already.", enrolment.children[0].pupil.name))
+        return
+    table = _signed_values(enrolment, notice, notice_file)
+    if is_asked and not output.ask_yes(say("Has the family been given this notice?"), table):
+        raise Usage("nothing was signed: give the family the notice first. It is in {path}", notice_file)
+    recording = record_enrolment(session, enrolment, plan, offline=offline)
+    answer = answer_of(recording)
+    parts = answer.parts if is_asked else (table, *answer.parts)
+    output.show_answer(replace(answer, parts=parts), enrolled=int(not recording.is_refused))
+
+
+def _start_of_school_year(today: datetime.date) -> datetime.date:
+    """Return the last 1 September. The ledger refuses awards from before a pupil's first day."""
+    return datetime.date(int(school_year(today)[:4]), 9, 1)
+
+
+def _usual_entry(class_name: str, known: Pupil | None) -> EntryType:
+    """Return how a single child usually comes into a class."""
+    if known is not None and known.left:
+        return "re_entry"
+    level = LEVEL.search(class_name)
+    return "new" if level and int(level[0]) <= 1 else "transfer"
+
+
+def _model_notice(session: Session, *, offline: bool) -> ModelNotice:
+    """Return the model notice with the school's registered name; without the node, with the name last
+    known."""
+    if not offline:
+        try:
+            refresh_registration(session)
+        except Unreachable:
+            if not registration(session.store).title:
+                raise
+    return model_notice(session.record_schema, registration(session.store))
+
+
+def _notice(
+    session: Session, named: str | None, day: datetime.date, *, offline: bool
+) -> tuple[ShownNotice, Path]:
+    """Return what is recorded of the notice, and its file. A model notice that is new here is printed."""
+    if named not in (None, MODEL):
+        return ShownNotice(text_hash=hash_file(Path(named)), shown_on=day), Path(named)
+    model, home = _model_notice(session, offline=offline), session.workspace.home
+    if named is None and not model.path_in(home).exists():
+        output.remark_parts("", *model.text.splitlines(), "")
+    return model.keep(home, day), model.path_in(home)
+
+
+def _signed_values(enrolment: Enrolment, notice: ShownNotice, notice_file: Path) -> Table:
+    """Return a table of the values that are signed."""
+    [child] = enrolment.chosen
+    [fields] = [draft.fields for draft in enrolment.drafts if draft.kind == "enrolment"]
+    rows = [(spoken("label", name), value_text(name, value, fields)) for name, value in fields.items()]
+    rows += [
+        (spoken("title", "notice"), str(notice_file)),
+        (spoken("label", "shown_on"), notice.shown_on.isoformat()),
+    ]
+    title = f"{child.pupil.local_id}: {child.pupil.name}, {child.row.cells['class']}"
+    return Table(columns=headings(["field", "value"]), rows=rows, title=title)

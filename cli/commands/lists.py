@@ -1,0 +1,87 @@
+"""``pledger pupils`` and ``pledger kinds``: list what one needs to know in order to append a record."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.answer import Table
+from cli.terminal.fields import example_of, form_of, kind_named, typed_fields
+from cli.terminal.options import command, home_option
+from cli.terminal.prompts import with_session
+from pledger.drafts.facts import fact_schemas
+from pledger.i18n import current, headings, say
+from pledger.spoken import spoken
+from pledger.workspace.pupil import Pupil, search_pupils
+from pledger.workspace.session import Session
+from pledger.workspace.settings import open_workspace
+
+
+@command("pupils", "pledger pupils", "pledger pupils 10A")
+@click.argument("words", metavar="[NAME|CLASS|LOCAL_ID]", nargs=-1)
+@with_session
+def pupils_command(session: Session, words: tuple[str, ...]) -> None:
+    """List the pupils in this computer's class register, or search for some. Needs no network."""
+    everybody = session.register.pupils.values()
+    found = search_pupils(everybody, " ".join(words)) if words else everybody
+    pupils = sorted(found, key=lambda pupil: (int(pupil.level or 0), pupil.class_name, pupil.name))
+    rows = [(pupil.local_id, pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
+    nobody = say("Nobody is found.") if everybody else say("Nobody is enrolled yet: see pledger enrol --help")
+    table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)
+    output.show({"pupils": list(map(_pupil_value, pupils))}, table if rows else nobody)
+
+
+@command("kinds", "pledger kinds", "pledger kinds contest_award")
+@click.argument("kind_name", metavar="[KIND]", required=False)
+@home_option
+def kinds_command(kind_name: str | None, home: Path) -> None:
+    """List the kinds of records that staff can append, or the fields of one kind. Needs no passphrase.
+
+    With --json each kind comes as a JSON Schema.
+    """
+    record_schema = open_workspace(home).record_schema()
+    schemas = fact_schemas(record_schema)
+    if kind_name is None:
+        rows = [
+            (name, spoken("title", name), " ".join(schema["required"])) for name, schema in schemas.items()
+        ]
+        table = Table(columns=headings(["kind", "meaning", "required"]), rows=rows)
+        output.show({"kinds": schemas}, table, say("All fields of a kind: pledger kinds KIND"))
+        return
+    kind = kind_named(record_schema, kind_name)
+    fields = [
+        (name, spoken("label", name), say("yes") if name in kind.required else "", form_of(kind, name))
+        for name in typed_fields(kind)
+    ]
+    output.show(
+        {"kinds": {name: schema for name, schema in schemas.items() if name == kind.name}},
+        f"{spoken('title', kind.name)}. {kind.explanation[current()]}",
+        Table(columns=headings(["field", "meaning", "required", "value"]), rows=fields),
+        example_of(kind),
+    )
+
+
+COMMANDS = [pupils_command, kinds_command]
+
+
+def _state_text(pupil: Pupil) -> str:
+    if pupil.alias_of:
+        return say("enrolled twice: see {local_id}", pupil.alias_of)
+    if pupil.left:
+        return say("left: {left}", pupil.left)
+    return say("the family wants only what a law requires") if pupil.is_declined else ""
+
+
+def _pupil_value(pupil: Pupil) -> dict[str, Any]:
+    return {
+        "local_id": pupil.local_id,
+        "name": pupil.name,
+        "class": pupil.class_name,
+        "since": pupil.since or None,
+        "left": pupil.left or None,
+        "alias_of": pupil.alias_of or None,
+        "is_declined": pupil.is_declined,
+    }

@@ -1,0 +1,94 @@
+"""Describes the fields of a kind of record, and asks a person for the fields that were not typed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cli.terminal import output
+from cli.terminal.advice import reason_text
+from ledger.records.record_types import Kind, RecordSchema, is_written_by_staff, school_year
+from pledger.drafts.cells import clean
+from pledger.drafts.rows import UNIT_FIELD, Draft
+from pledger.errors import ListRefused, Usage
+from pledger.i18n import say, translated
+from pledger.spoken import spoken, value_text
+from pledger.workspace.register import Register
+from pledger.workspace.session import Session
+from pledger.workspace.submit import typed_draft
+
+
+def kind_named(record_schema: RecordSchema, name: str) -> Kind:
+    """Return the kind that a user has typed; raise `Usage` if the record schema lacks it."""
+    if name not in record_schema.kinds:
+        kinds = (kind.name for kind in record_schema.kinds.values() if is_written_by_staff(kind))
+        raise Usage("unknown kind {name}; the kinds are {kinds}", repr(name), ", ".join(kinds))
+    return record_schema.kinds[name]
+
+
+def typed_fields(kind: Kind) -> list[str]:
+    """Return the fields that a person types. The school's code is filled in."""
+    return [name for name in kind.fields if name != UNIT_FIELD]
+
+
+def form_of(kind: Kind, name: str) -> str:
+    """Return which values a field can have, in words."""
+    part = kind.schema["properties"][name]
+    if "enum" in part:
+        return ", ".join(part["enum"])
+    if part.get("type") == "integer":
+        return say("a whole number from {least} to {most}", part["minimum"], part["maximum"])
+    return translated(part.get("description", ""))
+
+
+def example_of(kind: Kind) -> str:
+    """Return the command that appends a record of this kind, with gaps for the required values."""
+    gaps = (f"{name}=…" for name in typed_fields(kind) if name in kind.required)
+    return " ".join([f"pledger append {kind.name} --pupil LOCAL_ID", *gaps])
+
+
+def ask_kind(record_schema: RecordSchema) -> str:
+    """Return the name of the kind that a person chooses; "" for no answer."""
+    kinds = (kind.name for kind in record_schema.kinds.values() if is_written_by_staff(kind))
+    return output.ask_choice(
+        say("What do you want to record?"), {name: f"{spoken('title', name)} ({name})" for name in kinds}
+    )
+
+
+def ask_pupil(register: Register) -> str:
+    """Return the local id of the pupil whom a person chooses; "" for no answer."""
+    pupils = (pupil for pupil in register.pupils.values() if pupil.is_here)
+    choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name} ({pupil.local_id})" for pupil in pupils}
+    return output.ask_choice(say("Which pupil?"), choices) if choices else ""
+
+
+def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, str]) -> Draft:
+    """Ask for the required fields that were not ``typed``, and return the draft of the record.
+
+    If nothing was typed, the optional fields are asked too. A wrong answer is asked again. Raises
+    `ListRefused` for a typed value that is wrong, and if a required field gets no answer.
+    """
+    asked = [
+        name for name in typed_fields(kind) if not typed.get(name) and (name in kind.required or not typed)
+    ]
+    cells = {**typed, **{name: _ask_field(session, kind, name) for name in asked}}
+    while True:
+        try:
+            return typed_draft(session, kind.name, local_id, cells, say("command line"))
+        except ListRefused as error:
+            if not all(problem.column in asked and cells[problem.column] for problem in error.problems):
+                raise
+            for name, problem in {problem.column: problem for problem in error.problems}.items():
+                output.remark(f"{name}: {reason_text(problem)}")
+                cells[name] = _ask_field(session, kind, name)
+
+
+def _ask_field(session: Session, kind: Kind, name: str) -> str:
+    """Return the value that a person types or chooses for a field; "" for no answer."""
+    label = spoken("label", name)
+    question = label if name in kind.required else say("{label} (or nothing)", label)
+    if words := kind.schema["properties"][name].get("enum"):
+        return output.ask_choice(question, {word: value_text(name, word, {}) for word in words})
+    if name == "school_year":
+        this_year = school_year(session.now().date())
+        return clean(output.ask_choice(f"{question} [{this_year}]", {})) or this_year
+    return clean(output.ask_choice(f"{question}, {form_of(kind, name)}", {}))

@@ -1,0 +1,120 @@
+"""The part of ``pledger verify`` for the files of operators: rosters, signed cards, keys, drafts and backups.
+
+A file that public keys cannot judge gets no verdict. The error says what the file is, and what checks it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from ledger import crypto
+from ledger.errors import Malformed, MissingData, VerificationError
+from ledger.governance.roster import Roster, parse_roster
+from ledger.records.entry import Entry, public_hash, records_root
+from ledger.sentence import Sentence
+from pledger.base.keyfile import read_public_keys
+from pledger.errors import Usage
+from pledger.protocol.submission import parse_entry_file
+
+Judge = Callable[[Sequence[Roster]], str]
+"""Checks a file against the ledger's rosters, and says what the file is; raises `LedgerError` otherwise."""
+
+_ELSEWHERE = (
+    (
+        rb"pledger\x20backup \d",
+        Sentence(
+            "{path} is a node's backup, and only its keys can check it: pledger node restore {path} --keys "
+            "COPY_OF_KEYS --check"
+        ),
+    ),
+    (
+        rb"pledger/workspace-backup/",
+        Sentence(
+            "{path} is the backup of a workspace: pledger staff restore checks it, and changes nothing if "
+            "it is damaged"
+        ),
+    ),
+    (
+        rb"[\x94\x95]\x01\xc4\x20",  # msgpack: [1, ledger id, ...]
+        Sentence(
+            "{path} is a draft that nobody has signed yet: see pledger agency sign, or pledger repair sign"
+        ),
+    ),
+    (
+        rb"[a-z0-9.-]+/roster\n",
+        Sentence(
+            "{path} has votes for a roster: pledger roster finish checks them together with that roster"
+        ),
+    ),
+    (
+        rb'\{\s*"ledger":[^{]*"root_key"',
+        Sentence(
+            "{path} is an agency's public file, which nobody has signed: compare its root key by telephone"
+        ),
+    ),
+)
+"""How a file begins, and what checks such a file."""
+
+
+def check_is_public(path: str, beginning: bytes) -> None:
+    """Raise `Usage` if a file's first bytes show that no public key can verify the file."""
+    for pattern, text in _ELSEWHERE:
+        if re.match(pattern, beginning):
+            raise Usage(text, path)
+
+
+def is_key_file(data: bytes) -> bool:
+    """Return whether a file is meant as a key file."""
+    return data.startswith(b"{") and b'"argon2id"' in data
+
+
+def key_file_text(path: Path) -> str:
+    """Say what a key file holds; raise `LedgerError` if the file is damaged."""
+    public = read_public_keys(path)
+    return Sentence(
+        "an undamaged key file of {name}, with the keys: {keys}. Only its passphrase can show that it is no "
+        "forgery",
+        public.name,
+        ", ".join(public.keys),
+    )
+
+
+def is_entry_file(beginning: bytes) -> bool:
+    """Return whether a file begins like a signed card or opening: a list of three, with bytes first."""
+    return re.match(rb"\x93[\xc4\xc5]", beginning) is not None
+
+
+def judge_of(path: str, data: bytes) -> Judge | None:
+    """Return the check for a roster version, or for a signed card or opening; None for all other files."""
+    if is_entry_file(data):
+        return partial(_judge_entry, parse_entry_file(data, path))
+    with suppress(Malformed):
+        return partial(_judge_roster, parse_roster(data))
+    return None
+
+
+def _judge_roster(roster: Roster, rosters: Sequence[Roster]) -> str:
+    if all(version.hash != roster.hash for version in rosters):
+        raise MissingData(
+            "this roster is no version of the ledger: it is a draft, or false. pledger roster show says "
+            "what it would change"
+        )
+    return Sentence("version {version} of the roster of ledger {ledger}", roster.version, roster.ledger)
+
+
+def _judge_entry(entry: Entry, rosters: Sequence[Roster]) -> str:
+    header = entry.header
+    root_keys = {roster.agencies.get(header.agency) for roster in rosters}
+    if header.ledger_id != rosters[0].hash or header.author not in root_keys:
+        raise VerificationError("no root key of {agency} in this ledger has signed the entry", header.agency)
+    crypto.check_signature(*entry.signed_message)
+    if not entry.bodies or records_root(list(map(public_hash, entry.bodies))) != header.records_root:
+        raise VerificationError("the entry was changed after it was signed")
+    return Sentence(
+        "an entry that a root key of {agency} has signed. That does not say whether it is in the log",
+        header.agency,
+    )

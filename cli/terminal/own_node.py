@@ -1,0 +1,45 @@
+"""Waits for the node that ``pledger init`` has made on this machine, while that node starts.
+
+People type ``pledger node run &`` and the next command at once. No command waits for another machine's node:
+a school without a network must be able to sign at once.
+"""
+
+from __future__ import annotations
+
+import time
+
+from cli.terminal import output
+from pledger.i18n import say
+from pledger.protocol.messages import ProblemAnswer, Unreachable
+from pledger.protocol.procedures import fetch_json
+from pledger.workspace.settings import WorkspaceFolder
+
+START_MAX_S = 20.0
+"""Seconds to wait. A node starts in about two seconds, and in ten on a busy machine."""
+QUIET_S = 3.0
+"""Seconds after which the user is told why nothing happens."""
+POLL_S = 0.1
+_STARTING = ("empty", "peers_silent")
+"""The causes in the status of a node that has just begun to listen."""
+
+
+def await_own_node(workspace: WorkspaceFolder) -> None:
+    """Return when the workspace's node has started, or after `START_MAX_S`. The caller reports a failure."""
+    if not workspace.settings.has_own_node:
+        return
+    url, start_s, is_told = workspace.settings.url, time.monotonic(), False
+    while _is_starting(url) and (waited_s := time.monotonic() - start_s) < START_MAX_S:
+        if waited_s > QUIET_S and not is_told:
+            output.remark(say("Waiting for the node at {url}. It is started by: pledger node run", url))
+            is_told = True
+        time.sleep(POLL_S)
+
+
+def _is_starting(url: str) -> bool:
+    from pledger.client.http_client import HttpClient
+
+    try:
+        with HttpClient(url, START_MAX_S) as client:
+            return client.run(fetch_json("/v1/status")).get("cause") in _STARTING
+    except (Unreachable, ProblemAnswer) as error:
+        return type(error) is Unreachable  # nobody listens yet; its subclasses are other troubles

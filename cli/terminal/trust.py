@@ -1,0 +1,164 @@
+"""Finds what ``pledger verify`` starts from: a ledger id, an invitation, or the ledger of this computer."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from pathlib import Path
+
+from cli.terminal.options import HEX32, default_directory
+from cli.terminal.own_node import POLL_S, await_own_node
+from ledger.errors import MissingData
+from ledger.governance.roster import Roster
+from ledger.log.layout import LogPath, read_file
+from ledger.origin import parse_origin
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.note import parse_note
+from ledger.tlog.proof import parse_proof
+from ledger.verify.report import Report, with_problem
+from ledger.verify.rosters import read_checked_rosters
+from pledger.dossier.addresses import open_source
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.invitation import (
+    OTHER_HISTORY,
+    Invitation,
+    invitation_to,
+    is_invitation,
+    parse_invitation,
+)
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.procedures import fetch_receipt
+
+PUBLISH_MAX_S = 5.0
+"""Seconds to wait until the node publishes the newest entry. Most nodes publish each second, but an operator
+may choose minutes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trust:
+    """What the user believes before anything is read."""
+
+    ledger_id: bytes
+    invitation: Invitation | None = None
+    """Names a roster version that must be among those that are read, and a node."""
+    own_folder: Path | None = None
+    """The workspace or the agency's directory from which both come, if the user has named neither."""
+
+    def rosters_at(self, place: str) -> list[Roster]:
+        """Return the roster versions at ``place``; raise `LedgerError` unless they are the trusted
+        ledger's."""
+        with open_source(place) as source:
+            if self.invitation is None:
+                return read_checked_rosters(source, self.ledger_id)
+            return self.invitation.read_rosters(source)
+
+    def applied_to(self, report: Report) -> Report:
+        """Return the report, with a further problem if its rosters lack the version of the invitation."""
+        if (
+            self.invitation is None
+            or not report.roster_hashes
+            or self.invitation.roster_hash in report.roster_hashes
+        ):
+            return report
+        return with_problem(report, "roster.chain", OTHER_HISTORY)
+
+    def limits(self, founders: int = 0) -> Iterator[str]:
+        """Yield what a verdict from this starting point does not prove, for a ledger of so many founders."""
+        if self.own_folder is not None:
+            yield say(
+                "The ledger id comes from {path}. An auditor must get it from elsewhere: as an invitation "
+                "(pledger invite), by a trusted way.",
+                self.own_folder,
+            )
+        if self.invitation is None and founders == 1:
+            yield say(
+                "One agency founded this ledger, and could sign a second future under the same id. An "
+                "invitation in place of the id rules that out: ask another agency of the ledger for it."
+            )
+
+
+def named_trust(text: str) -> Trust:
+    """Return the starting point that a user has typed: a ledger id in hex, or an invitation."""
+    if not is_invitation(text):
+        return Trust(ledger_id=HEX32.convert(text, None, None))
+    invitation = parse_invitation(text)
+    return Trust(ledger_id=invitation.ledger_id, invitation=invitation)
+
+
+def own_trust(home: Path) -> Trust:
+    """Return the ledger of the workspace ``home``, or else of this machine's agency; raise `Usage`
+    without."""
+    from pledger.workspace.settings import open_workspace  # an auditor needs no database
+
+    if (home / "staff.toml").exists():
+        workspace = open_workspace(home)
+        return _own(home, workspace.target().url, workspace.rosters())
+    if ((directory := default_directory()) / "node.toml").exists():
+        from node.directory.config import load_config
+        from node.directory.rosters import load_rosters
+
+        config = load_config(directory)
+        return _own(directory, config.url, load_rosters(config)[0])
+    raise Usage(
+        "this computer belongs to no ledger: give an invitation, or a dossier and --ledger with the ledger id"
+    )
+
+
+def _own(folder: Path, url: str, rosters: Sequence[Roster]) -> Trust:
+    return Trust(ledger_id=rosters[0].hash, invitation=invitation_to(url, rosters), own_folder=folder)
+
+
+def await_own_entries(home: Path) -> list[str]:
+    """Wait until the node has published the newest entry that it accepted from the workspace ``home``.
+
+    Returns a line for each sort of entry from this workspace that a verification will not cover. Raises
+    `MissingData` if the node does not know that entry.
+    """
+    from pledger.workspace.outbox import count_unsent, newest_accepted
+    from pledger.workspace.settings import open_workspace
+
+    workspace = open_workspace(home)
+    await_own_node(workspace)
+    lines, entry_id = [], newest_accepted(workspace.database_path)
+    if entry_id is not None and not _await_published(workspace.target().url, entry_id):
+        lines.append(
+            say("Not covered: entry {entry}, which the node has not published yet.", entry_id.hex()[:16])
+        )
+    if count := count_unsent(workspace.database_path):
+        lines.append(
+            say(
+                "Not covered: {count} entry that the node has not accepted (pledger outbox list).",
+                count,
+                plural="Not covered: {count} entries that the node has not accepted (pledger outbox list).",
+            )
+        )
+    return lines
+
+
+def _await_published(url: str, entry_id: bytes) -> bool:
+    """Return whether the node's published checkpoint reaches an entry, after at most `PUBLISH_MAX_S`."""
+    from pledger.client.http_client import HttpClient
+    from pledger.dossier.sources import HttpSource
+
+    end_s = time.monotonic() + PUBLISH_MAX_S
+    with HttpClient(url) as client:
+        try:
+            receipt = parse_proof(client.run(fetch_receipt(entry_id)))
+        except ProblemAnswer as error:
+            if error.problem.status != HTTPStatus.NOT_FOUND:
+                raise
+            raise MissingData(
+                "the node has lost entry {entry}, which it had accepted: type pledger outbox send",
+                entry_id.hex()[:16],
+            ) from None
+        origin = parse_origin(parse_checkpoint(parse_note(receipt.checkpoint).text).origin)
+        while True:
+            note = read_file(HttpSource(client), LogPath(origin.agency, origin.era, "", "checkpoint"))
+            if note is not None and parse_checkpoint(parse_note(note).text).size > receipt.index:
+                return True
+            if time.monotonic() >= end_s:
+                return False
+            time.sleep(POLL_S)

@@ -1,0 +1,189 @@
+"""``enrol``, ``append``, ``portfolio``, ``pupils``, ``kinds`` and ``verify`` on a ledger that ``init`` has
+made."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from cli.terminal import own_node
+from ledger.records.record_types import COUNTRIES, default_schema_json, parse_record_schema
+from pledger.protocol.invitation import parse_invitation
+from pledger.protocol.organisation import Organisation
+from pledger.spoken import spoken
+from pledger.workspace.notice import model_notice
+from tests.support.agencies import PASSPHRASE, Nodes
+from tests.support.new_users import NewUser
+from tests.support.office_client import OfficeClient
+
+pytestmark = pytest.mark.slow
+
+SCHOOL = "St Brendan's School"
+NADIA = ("enrol", "p1", "Nadia O'Fernleigh", "--class", "10A")
+NOTICE = ("--notice", "model", "--shown-on", "2026-09-01")
+AWARD = (
+    "append",
+    "contest_award",
+    "--pupil",
+    "p1",
+    "title=Maths Challenge",
+    "result=Gold",
+    "date=2026-09-21",
+)
+
+
+@pytest.fixture
+def user(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> NewUser:
+    """A founder whose node runs."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(own_node, "START_MAX_S", 0.5)
+    made = NewUser(tmp_path / "home")
+    made.init("--school-title", SCHOOL)
+    made.serve(nodes)
+    return made
+
+
+def fields_of(user: NewUser, kind: str) -> list[dict[str, object]]:
+    """Return the fields of Nadia's records of a kind."""
+    return [record["fields"] for record in user.ask("portfolio", "p1")["records"] if record["kind"] == kind]
+
+
+@pytest.mark.parametrize("country", COUNTRIES)
+def test_the_model_notice_names_the_school_and_all_that_it_may_record(country: str) -> None:
+    schema = parse_record_schema(default_schema_json(country))
+    text = model_notice(schema, Organisation(title=SCHOOL, registered_by="Wrenshire")).text
+    words = " ".join(text.split())
+    assert (
+        text.startswith(SCHOOL)
+        and "Wrenshire" in text
+        and ("Что мы записываем" in text) == (country == "russia")
+    )
+    optional = words.partition("unless you say no")[2]
+    assert all(
+        spoken("title", name) in optional for name, kind in schema.kinds.items() if kind.basis == "notice"
+    )
+    assert f"{spoken('title', 'enrolment')}: kept for 25 years" in words.removesuffix(optional)
+
+
+def test_nobody_is_enrolled_before_the_family_has_the_notice(user: NewUser) -> None:
+    for named in ((), NOTICE[:2], NOTICE[2:]):
+        assert "--shown-on DATE" in user.say(*NADIA, *named, code=2)
+    refused = user.say(*NADIA, answers=["n"], code=2)
+    assert (
+        SCHOOL in refused and "comes from another organisation" in refused and "nothing was signed" in refused
+    )
+    assert user.ask("pupils") == {"pupils": []}
+
+    assert "2 recorded" in user.say(*NADIA, answers=["y"])
+    [kept] = (user.home / ".pledger" / "notices").iterdir()
+    assert kept.read_text() == user.say("enrol", "--print-notice")
+    assert [notice["text_hash"] for notice in fields_of(user, "notice")] == [
+        hashlib.sha256(kept.read_bytes()).hexdigest()
+    ]
+    assert "enrolled already" in user.say(*NADIA, *NOTICE)
+
+
+def test_a_namesake_is_enrolled_only_after_a_yes(user: NewUser, tmp_path: Path) -> None:
+    (tmp_path / "own.pdf").write_bytes(b"our own text")
+    own = ("--notice", "own.pdf", *NOTICE[2:])
+    user.run(*NADIA, *own)
+    assert fields_of(user, "notice")[0]["text_hash"] == hashlib.sha256(b"our own text").hexdigest()
+    namesake = ("enrol", "p2", NADIA[2], "--class", "7B", *own)
+    assert "--confirm pupil.namesake" in user.say(*namesake, code=4)
+    user.run(*namesake, answers=["n"], code=4)
+    user.run(*namesake, answers=["y"])
+    assert [pupil["local_id"] for pupil in user.ask("pupils")["pupils"]] == ["p2", "p1"]
+    assert [pupil["local_id"] for pupil in user.ask("pupils", "10a")["pupils"]] == ["p1"]
+
+
+def test_append_asks_for_what_is_missing_and_asks_again_after_a_wrong_answer(user: NewUser) -> None:
+    user.run(*NADIA, *NOTICE)
+    assert "date" in user.say(*AWARD[:-1], code=4)
+    said = user.say(
+        "append", "contest_award", "title=Chess Open", answers=["nadia", "31.02.2026", "14.09.2026"]
+    )
+    assert "there is no such date" in said
+    assert fields_of(user, "contest_award") == [{"title": "Chess Open", "date": "2026-09-14"}]
+    assert user.ask("kinds")["kinds"]["contest_award"]["required"] == ["title", "date"]
+    assert "--pupil LOCAL_ID title=… date=…" in user.say("kinds", "contest_award")
+
+
+def test_portfolio_and_verify_say_what_still_waits(user: NewUser) -> None:
+    user.run(*NADIA, *NOTICE)
+    user.run(*AWARD, "--offline")
+    [line] = [line for line in user.say("portfolio", "p1").splitlines() if "Maths" in line]
+    assert "Maths Challenge, Gold, 2026-09-21" in line and "waiting" in line
+    assert "Not covered: 1 entry that the node has not accepted" in user.say("verify")
+    user.run("outbox", "send")
+    assert {record["state"] for record in user.ask("portfolio", "p1")["records"]} == {"accepted"}
+    said = user.say("verify")
+    assert (
+        "VERIFIED" in said and "Not covered" not in said and "An auditor must get it from elsewhere" in said
+    )
+
+
+def test_an_invitation_refuses_a_history_without_its_roster(user: NewUser, tmp_path: Path) -> None:
+    auditor, invitation = NewUser(tmp_path / "auditor"), parse_invitation(user.ask("invite")["invitation"])
+    user.run(*NADIA, *NOTICE)
+    [entry] = user.ask(*AWARD)["entries"]
+    user.run("prove", entry["records"][0], "-o", "award.json")
+    user.run("verify")
+    user.run("export", "--from", user.url, "-o", "dossier.zip")
+    assert "belongs to no ledger" in auditor.say("verify", code=2)
+    assert "second future" in auditor.say("verify", "dossier.zip", "--ledger", invitation.ledger_id.hex())
+    other = replace(invitation, roster_hash=os.urandom(32))
+    for before in ((), ("dossier.zip", "--ledger"), ("award.json", "--ledger")):
+        said = auditor.say("verify", *before, invitation)
+        assert "VERIFIED" in said and "second future" not in said and "from elsewhere" not in said
+        assert "a second history" in auditor.say("verify", *before, other, code=1)
+
+
+def test_verify_recognises_the_files_of_operators(user: NewUser, tmp_path: Path) -> None:
+    roster, root_key = user.directory / "roster" / "1.json", next(user.directory.rglob("*root.key"))
+    assert "version 1 of the roster" in user.say("verify", roster)
+    Path("other.json").write_bytes(roster.read_bytes().replace(b"district", b"distrikt"))
+    user.run("verify", "other.json", code=3)
+    assert "undamaged key file" in user.say("verify", root_key)
+    user.run("agency", "card", "--rotate", "witness", "-o", "card.draft")
+    [registrar] = json.loads((user.directory / "keys" / "registrar.key").read_text())["keys"].values()
+    user.run(
+        "agency", "sign", "card.draft", "--root-key", root_key, "--registrar", registrar, "-o", "card.entry"
+    )
+    assert "a root key of district has signed" in user.say("verify", "card.entry")
+    signed = Path("card.entry").read_bytes()
+    for place in (len(signed) - 1, signed.index(b"\xc4\x40") + 9):  # in the card, and in the signature
+        Path("changed.entry").write_bytes(signed[:place] + bytes([signed[place] ^ 1]) + signed[place + 1 :])
+        user.run("verify", "changed.entry", code=1)
+    (tmp_path / "stick").mkdir()
+    user.run("staff", "backup", tmp_path / "stick")
+    named = {
+        Path("card.draft"): "pledger agency sign",
+        roster.with_suffix(".note"): "pledger roster finish",
+        user.directory / "agency.json": "by telephone",
+        next(path for path in (tmp_path / "stick").rglob("*") if path.is_file()): "pledger staff restore",
+    }
+    for path, advice in named.items():
+        assert advice in user.say("verify", path, code=2)
+
+
+def test_the_office_prints_the_model_notice_and_enrols_with_it(user: NewUser) -> None:
+    text = user.say("enrol", "--print-notice")
+    child = {"name": NADIA[2], "class": "10A", "date": "2026-09-01", "entry_type": "transfer"}
+    with OfficeClient(user.home / ".pledger") as office:
+        office.press("Open", passphrase=PASSPHRASE)
+        assert "It was the model notice" in office.get("add")
+        assert "What we record about your child" in office.follow("Print the model notice")
+        office.get("add")
+        assert "Choose the notice" in office.press("Check it", **child)
+        office.press("Check it", **child, is_model="1")
+        assert "Recorded." in office.press("Sign")
+    [pupil] = user.ask("pupils")["pupils"]
+    records = user.ask("portfolio", pupil["local_id"])["records"]
+    assert hashlib.sha256(text.encode()).hexdigest() in [
+        record["fields"].get("text_hash") for record in records
+    ]
