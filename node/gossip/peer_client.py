@@ -52,9 +52,10 @@ class PeerClient:
 
         The addresses of the agency are tried until the node answers. This node signs every request
         (``signed_request``). Raises `Unreachable` if no address answers, or the errors of the procedure. If a
-        different server answers at an address, the status shows this.
+        different server answers at an address, the status shows this. A proxy's 502 counts as such an answer
+        only if the node answers at another address; otherwise the node may just be stopped.
         """
-        failed, others = list[Unreachable](), dict[str, str]()
+        failed, others = list[Unreachable](), dict[str, OtherAnswer]()
         try:
             for url in self._peers.addresses(agency):
                 try:
@@ -65,11 +66,12 @@ class PeerClient:
                     )
                 except Unreachable as error:
                     failed.append(error)
-                    if isinstance(error, OtherAnswer) and not error.is_node_down:
-                        others[url] = str(error)
+                    if isinstance(error, OtherAnswer):
+                        others[url] = error
+            others = {url: answer for url, answer in others.items() if not answer.is_node_down}
             raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
         finally:
-            self._peers.note_wrong_servers(agency, others)
+            self._peers.note_wrong_servers(agency, {url: str(answer) for url, answer in others.items()})
 
     async def ask_time(self, agency: str) -> None:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
