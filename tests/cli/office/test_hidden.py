@@ -55,7 +55,12 @@ def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
 
 @pytest.mark.usefixtures("two_marks")
 def test_no_page_shows_a_hidden_record_or_fails_without_it(clerk: Clerk) -> None:
-    """All records are hidden, even the enrolments. The test follows every link."""
+    """All records are hidden, even the enrolments. The test follows every link.
+
+    The school's list of subjects is about no pupil, and stays. Without the subject in that list, only a
+    record can bring the word onto a page.
+    """
+    clerk.type("subjects", "--remove", "Алгебра")
     with lying_node():
         clerk.type("outbox", "send")
         with unlocked_office(clerk.home) as office:
