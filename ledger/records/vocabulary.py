@@ -50,6 +50,9 @@ OUTSIDE_ROLES = ("guardian", "pupil", "auditor")
 KEY_ROLES = ("registrar", "root")
 """Roles of agency keys that write only public records."""
 
+FEED = "feed"
+"""Role of a key with which a program signs what the school's own journal says. No person watches it."""
+
 ROLES = (
     "class_teacher",
     "subject_teacher",
@@ -59,6 +62,7 @@ ROLES = (
     "course_teacher",
     "examiner",
     "break_glass",
+    FEED,
     "system",
     *KEY_ROLES,
     *OUTSIDE_ROLES,

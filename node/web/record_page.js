@@ -152,7 +152,8 @@ function certification(slip, record) {
 function lawPage(slip, record) {
   const readerText = ([role, pairs]) =>
     titleOf("role", role) + " (" + pairs.map(([, purpose]) => titleOf("purpose", purpose)).join(", ") + ")";
-  const roleText = ({role}) => (role === "system" ? t("the agency's own computer") : titleOf("role", role));
+  const programs = {system: t("the agency's own computer"), feed: t("from the school's journal")};
+  const roleText = ({role}) => programs[role] || titleOf("role", role);
   return [
     heading(t("Who may read it, and by which law")),
     facts([

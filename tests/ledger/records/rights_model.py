@@ -1,6 +1,6 @@
 """A small model of the rights to children's records, and a search for ways around them.
 
-The model has five rules. With all five the search finds nothing; without any single rule it finds a way
+The model has six rules. With all six the search finds nothing; without any single rule it finds a way
 around. ``test_rights_model`` checks that, and compares the model with the product. ``family_model`` goes on
 where a slip is more than its holder: with keys, new digits and paper forms.
 
@@ -26,11 +26,18 @@ NAMES = "names"
 """4. Only the holder of a key can register the key."""
 QUIET = "quiet"
 """5. Only the slip of the parent who shares records is told with which agency."""
-ALL = frozenset({PORTFOLIO, CHAIN, TWO, NAMES, QUIET})
+FEED = "feed"
+"""6. A feed changes only its own marks, and is never the second member of staff."""
+ALL = frozenset({PORTFOLIO, CHAIN, TWO, NAMES, QUIET, FEED})
+
+JOURNAL = "journal7"
+"""The feed of school-7. anna7 runs it, and so can use its key."""
+WITH_JOURNAL = "anna7 and the feed"
 
 UNIT = {
     "anna7": "school-7",
     "boris7": "school-7",
+    JOURNAL: "school-7",
     "clara8": "school-8",
     "vera9": "school-9",
     "gleb9": "school-9",
@@ -183,17 +190,21 @@ def do(rules: Rules, world: ModelState, act: Act) -> ModelState | None:
                 mark.unit in units_of(world, who) if PORTFOLIO in rules else is_own
             ):
                 return None
+            if FEED in rules and who == JOURNAL != mark.author:
+                return None
             done = world.done | {("change", who, mark.author)}
             return world._replace(marks=world.marks - {mark}, done=done)
         case "print", str(who), ModelPortfolio() as portfolio, str(holder):
-            is_alone = who != COLLEAGUES
+            is_alone = who not in (COLLEAGUES, WITH_JOURNAL)
+            if FEED in rules and who == WITH_JOURNAL:
+                return None
             if is_alone and (not keeps(rules, world, who, portfolio) or was_opened(world, portfolio)):
                 return None
             return world._replace(slips=world.slips | {ModelSlip(portfolio, holder, who)})
         case "open", ModelSlip() as slip:
             if slip not in world.slips or slip in world.opened or not is_good(rules, world, slip):
                 return None
-            if TWO in rules and slip.printer != COLLEAGUES and was_opened(world, slip.portfolio):
+            if TWO in rules and slip.printer in UNIT and was_opened(world, slip.portfolio):
                 return None
             families = {
                 opened_slip
@@ -308,6 +319,8 @@ def wrongs(rules: Rules, world: ModelState) -> Iterator[str]:
             yield f"{who} ends a no of {other}"
         elif what == "intrude":
             yield "a clerk speaks for a family that has a slip"
+        elif what == "change" and who == JOURNAL != other:
+            yield "a program overwrites a person's mark"
         elif what == "change" and UNIT[other] not in _workplaces(world, who):
             yield f"{UNIT[who]} changes a mark of {UNIT[other]}"
     for mark in world.marks:
@@ -393,6 +406,11 @@ def _dishonest(world: ModelState) -> Iterator[Act]:
             yield from (("leave", who, portfolio, school) for school in schools_of(world, portfolio))
         yield from ((what, who, mark) for mark in world.marks for what in ("change", "claim"))
         yield from (("bar", who, slip) for slip in world.slips)
+    for portfolio in portfolios:
+        if portfolio.school == UNIT[JOURNAL]:
+            yield "mark", JOURNAL, portfolio, UNIT[JOURNAL]
+            yield "print", WITH_JOURNAL, portfolio, "anna7"
+    yield from (("change", JOURNAL, mark) for mark in world.marks)
     for slip in world.slips:
         if slip.holder in BAD:
             yield "open", slip
@@ -414,6 +432,10 @@ CASTS = {
         {"boris7", "anna7", "mum", "dad", COLLEAGUES},
         {"enrol", "mark", "print", "open", "say", "undo", "paper no", "claim", "bar", "revoke"},
     ),
+    "a school and its journal": (
+        {"boris7", "anna7", "mum", JOURNAL, WITH_JOURNAL},
+        {"enrol", "mark", "change", "print", "open"},
+    ),
     "schools that follow each other": (
         {"boris7", "clara8", "vera9", "gleb9", "ella"},
         {"enrol", "leave", "mark", "change", "exam", "inherit", "print", "open"},
@@ -422,8 +444,11 @@ CASTS = {
 """Smaller worlds that can be searched completely, each with its actors and their verbs."""
 
 
-def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
-    """Return the shortest way to each wrong that takes fewest acts, in all worlds up to so many."""
+def search(rules: Rules, cast: str, acts: int, *, stops: bool = True) -> dict[str, tuple[Act, ...]]:
+    """Return the shortest way to each wrong that takes fewest acts, in all worlds up to so many.
+
+    With ``stops`` no way is tried that is longer than the first that was found.
+    """
     (actors, verbs), found = CASTS[cast], dict[str, tuple[Act, ...]]()
     known, edge = {ModelState()}, [(ModelState(), tuple[Act, ...]())]
     for _ in range(acts):
@@ -435,5 +460,5 @@ def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
                     known.add(after)
                     found |= dict.fromkeys({*wrongs(rules, after)} - found.keys(), (*way, act))
                     further.append((after, (*way, act)))
-        edge = [] if found else further
+        edge = [] if found and stops else further
     return found

@@ -505,6 +505,28 @@ def test_an_auditor_is_none_of_the_staff(office: OfficeStaff, school: School) ->
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
 
 
+@pytest.mark.parametrize("is_clerk_too", [False, True])
+def test_a_feed_is_never_the_second_member_of_staff(office: OfficeStaff, school: School, is_clerk_too: bool) -> None:
+    """The clerk who runs the feed can use its key, and would be two people."""
+    school.take(school.agency.grant("journal", role="feed"))
+    if is_clerk_too:
+        school.take(school.agency.grant("journal"))
+    feed = Staff(school.agency, school.node, "journal")
+    asked = office.clerk.form(YES)
+    assert isinstance(asked, dict)
+    hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
+    school.enter(hidden, number=6)
+    answers = [
+        feed.ask("confirm", request=asked["waits"]),
+        feed.ask("confirm", request=hidden.hash),
+        feed.ask("waiting", number=asked["waits"].hex()),
+        feed.ask("family", pseudonym=ANNA[2].pseudonym),
+        feed.form(YES),
+    ]
+    assert all("clerk of the pupil's school" in str(answer) for answer in answers), answers
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
+
+
 @pytest.mark.parametrize("is_opened", [True, False])
 def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
     office: OfficeStaff, school: School, is_opened: bool
