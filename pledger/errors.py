@@ -130,6 +130,14 @@ def no_list(file: str, text: str, *, row: int | None = None, value: str = "") ->
     return ListMalformed([CellProblem(file=file, row=row, value=value, text=text)])
 
 
+class UnreadableSource(LedgerError):
+    """The source of a feed is empty, or cannot be read as a whole. Nothing was signed."""
+
+    def __init__(self, source: str, why: str) -> None:
+        """Name the source, and what is wrong with it."""
+        super().__init__("nothing was taken from the source {source}: {why}", source, why)
+
+
 class ListRefused(LedgerError):
     """Some rows must not be recorded. ``problems`` has all problems, and nothing was written."""
 

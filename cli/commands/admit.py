@@ -38,8 +38,8 @@ from node.admin.founding import FIRST_ROLE, end_of_school_year
 from node.admin.grants import (
     ALL_KINDS,
     changed_about,
+    count_people,
     grant_key,
-    keys_by_unit,
     open_agency,
     registered_about,
     scope_for,
@@ -208,7 +208,7 @@ def _admit_staff(
             for one in granted
         ),
     )
-    if len(keys_by_unit(agency.outbox(registrar))[scope.unit]) == 1:
+    if count_people(agency.outbox(registrar), scope.unit) == 1:
         output.remark(
             say("{unit} has one key so far. A consent on paper needs a second person's key.", scope.unit)
         )

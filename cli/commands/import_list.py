@@ -23,6 +23,7 @@ from cli.terminal.options import (
     plan_options,
     sheet_option,
 )
+from pledger.errors import Usage
 
 
 @command(
@@ -32,7 +33,7 @@ from cli.terminal.options import (
     "pledger import export.xlsx --reading export.json --set term=t1 --yes",
     "pledger import class.csv --notice-file notice.pdf --shown-on 2026-09-01",
 )
-@click.argument("file", type=FILE)
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
 @sheet_option
 @encoding_option
 @click.option(
@@ -53,12 +54,29 @@ from cli.terminal.options import (
     "--notice-lang", default="", help="Language of the notice. Default: ru under Russian law, else en."
 )
 @click.option("--skip-bad", is_flag=True, help="Sign what is clear, and leave the rest for another time.")
+@click.option("--unattended", is_flag=True, help="Run as a feed from the school's own system. See above.")
+@click.option(
+    "--source", default="", metavar="NAME", help="For a feed: the name of this export, the same in each run."
+)
+@click.option(
+    "--corrections",
+    type=click.IntRange(min=1),
+    metavar="COUNT",
+    help="For a feed: confirm exactly so many corrections.",
+)
 @again_option
 @plan_options
 @offline_option
 @home_option
 @passphrase_option
-def import_command(home: Path, passphrase_file: Path | None, **typed: Any) -> None:
+def import_command(
+    home: Path,
+    passphrase_file: Path | None,
+    unattended: bool,
+    source: str,
+    corrections: int | None,
+    **typed: Any,
+) -> None:
     """Record a file as the school's program saved it: marks, awards, attendance, courses, or a class list.
 
     The command prints how it understands the file, asks what the file does not say, and then whether to sign.
@@ -70,11 +88,23 @@ def import_command(home: Path, passphrase_file: Path | None, **typed: Any) -> No
     sheet: header=4-5, first=6, last=30, names=B,C, marks=D-F, turned=yes, split=12, hidden=yes, table=-. For
     a column, a row or a word: column:C=class, term:D=q2, line:12=-, pupil:12=7a-01, value:2+=2. Write 2!
     before a place in the second sheet: term:2!=q3, column:2!C=-. The answer - leaves something out.
-    """
-    from cli.terminal import import_dialog, prompts
 
-    with prompts.open_session(home, passphrase_file) as session:
-        import_dialog.import_file(session, import_dialog.ImportOptions(**typed))
+    With --unattended and --source, a key with the role feed signs what is new or changed since its last run,
+    and leaves all else to the clerk's office. FILE is a table with --reading, or else JSON Lines; - is
+    standard input. The exit code is 6 if FILE is empty or unreadable.
+    """
+    from cli.terminal import feed_run, import_dialog, prompts
+
+    options = import_dialog.ImportOptions(**typed)
+    if unattended:
+        export = feed_run.take_source(options, source)
+        with prompts.open_session(home, passphrase_file, exchanges=False) as session:
+            feed_run.run_and_report(session, export, corrections, dry_run=options.dry_run)
+    elif source or corrections:
+        raise Usage("--source and --corrections are for a feed: add --unattended")
+    else:
+        with prompts.open_session(home, passphrase_file) as session:
+            import_dialog.import_file(session, options)
 
 
 COMMANDS = [import_command]

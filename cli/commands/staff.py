@@ -222,8 +222,8 @@ def grant_command(
     """
     from node.admin.grants import (
         changed_about,
+        count_people,
         grant_key,
-        keys_by_unit,
         open_agency,
         registered_about,
         scope_for,
@@ -254,7 +254,7 @@ def grant_command(
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
     _show_sent(sent, value, line)
-    if len(keys_by_unit(agency.outbox(registrar))[unit]) == 1:
+    if count_people(agency.outbox(registrar), unit) == 1:
         _advise_second_key(unit)
 
 

@@ -197,13 +197,18 @@ def cells_between(old: Record, new: Record) -> dict[str, str]:
 
 def line_about(record: Record, record_schema: RecordSchema) -> str:
     """Return the content of a record in a single line, without pseudonyms and hashes."""
-    if record.kind in ("notice", "alias", "family_key", "reply"):
+    return line_of_fields(record.kind, record.fields, record_schema)
+
+
+def line_of_fields(kind_name: str, fields: Mapping[str, Any], record_schema: RecordSchema) -> str:
+    """Return the fields of a record or a row in a single line."""
+    if kind_name in ("notice", "alias", "family_key", "reply"):
         return ""
-    untold = {*UNTOLD, *(("stage", "entry_type") if record.kind == "enrolment" else ())}
-    kind = record_schema.kinds.get(record.kind)  # a file of another ledger may have kinds of its own
-    names = record.fields if kind is None else kind.fields
-    shown = [name for name in names if name not in untold and name in record.fields]
-    return ", ".join(_field_text(name, record.fields) for name in shown if not name.endswith("_hash"))
+    untold = {*UNTOLD, *(("stage", "entry_type") if kind_name == "enrolment" else ())}
+    kind = record_schema.kinds.get(kind_name)  # a file of another ledger may have kinds of its own
+    names = fields if kind is None else kind.fields
+    shown = [name for name in names if name not in untold and name in fields]
+    return ", ".join(_field_text(name, fields) for name in shown if not name.endswith("_hash"))
 
 
 def _field_text(name: str, fields: Mapping[str, Any]) -> str:

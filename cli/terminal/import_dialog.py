@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import re
+import sys
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -33,7 +34,7 @@ from pledger.imports.questions import (
     SchoolData,
     UnsurePupil,
 )
-from pledger.imports.reader import FileSheets, read_bytes
+from pledger.imports.reader import FILE_BYTES_MAX, FileSheets, read_bytes
 from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_saved, saved_reading
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
@@ -77,12 +78,12 @@ def import_file(session: Session, options: ImportOptions) -> None:
     """Read the file, ask for facts that the file does not state, and sign its records."""
     file = ImportedFile(
         name=options.file.name,
-        data=read_bytes(options.file),
+        data=read_input(options.file),
         encoding=options.encoding or "",
         notice=_notice(options),
     )
     school = school_of(session, read_import_memory(session.store))
-    saved = _read_saved(options.reading) if options.reading else SavedReading()
+    saved = read_saved(options.reading) if options.reading else SavedReading()
     if options.reading and saved.headers != headers_of(file.sheets(), school):
         raise Usage(
             "{file} has different headers from the file that {reading} was saved for: import it without "
@@ -319,7 +320,12 @@ def _notice(options: ImportOptions) -> ShownNotice | None:
     return ShownNotice(text_hash=text_hash, shown_on=options.shown_on, language=options.notice_lang)
 
 
-def _read_saved(path: Path) -> SavedReading:
+def read_input(path: Path) -> bytes:
+    """Return the content of a file, or of standard input for ``-``."""
+    return sys.stdin.buffer.read(FILE_BYTES_MAX + 1) if str(path) == "-" else read_bytes(path)
+
+
+def read_saved(path: Path) -> SavedReading:
     """Read what ``--save-reading`` wrote. Raises `Usage` for any other file."""
     if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
         raise Usage("{path} does not say how to read the file: write it with --save-reading", path)

@@ -18,7 +18,7 @@ from ledger.governance.events import parse_scope
 from ledger.records.erasure import ErasureProof, staff_requests
 from ledger.records.record import PSEUDONYM_BYTES, Record
 from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_envelope
-from ledger.records.rights import may_hold, is_in_force, is_kept_by
+from ledger.records.rights import is_in_force, is_kept_by, may_hold
 from ledger.records.vocabulary import Scope
 from node.records.read import RecordAccess
 from pledger.protocol.signed_request import PROOFS_ASKED_MAX, SignedRequest
@@ -82,10 +82,7 @@ class ErasureProofs:
         own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
         kinds = self.access.sequencer.record_schema.kinds
         readable = {
-            name
-            for scope in own
-            for name in scope.kinds
-            if name in kinds and may_hold(scope, kinds[name])
+            name for scope in own for name in scope.kinds if name in kinds and may_hold(scope, kinds[name])
         }
         for data in self.access.journal.erasure_reasons(pseudonym) if readable else ():
             reason = codec.load(_Reason, data, "erasure")

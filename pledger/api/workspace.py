@@ -40,7 +40,7 @@ from pledger.workspace.corrections import (
 from pledger.workspace.enrolment import ShownNotice, record_enrolment
 from pledger.workspace.newcomers import Newcomer, read_newcomers
 from pledger.workspace.portfolio import SignedRecord, fetch_portfolio, signed_records
-from pledger.workspace.precheck import ListPlan, make_plan, record_plan
+from pledger.workspace.precheck import ListPlan, make_judged_plan, record_plan
 from pledger.workspace.session import Session, hold_session
 from pledger.workspace.settings import open_workspace
 from pledger.workspace.submit import Recording
@@ -333,9 +333,7 @@ def _clean_plan(
     session: Session, drafts: Sequence[Draft], problems: Sequence[CellProblem], *, again: bool = False
 ) -> ListPlan:
     """Return the plan for some drafts, if the node has judged them all and nothing is wrong."""
-    plan = make_plan(session, drafts, problems, offline=False, again=again)
-    if drafts and plan.foreseen is None:
-        raise Unreachable("the node has not said what is recorded already, so nothing was signed")
+    plan = make_judged_plan(session, drafts, problems, again=again)
     if plan.problems:
         raise ListRefused(plan.problems)
     return plan

@@ -67,16 +67,18 @@ def fact_schemas(record_schema: RecordSchema) -> dict[str, dict[str, Any]]:
     }
 
 
-def draft_facts(facts: Sequence[Fact], writer: WriterContext) -> tuple[list[Draft], list[CellProblem]]:
+def draft_facts(
+    facts: Sequence[Fact], writer: WriterContext, source: str = SOURCE
+) -> tuple[list[Draft], list[CellProblem]]:
     """Return the drafts of some facts in their order, and all errors. The first fact is row 1.
 
-    Facts that repeat the same record give a single draft.
+    Facts that repeat the same record give a single draft. ``source`` stands for the name of a file.
     """
     kinds = {name: kind for name, kind in writer.record_schema.kinds.items() if is_written_by_staff(kind)}
     by_kind, problems = dict[str, list[Draft]](), list[CellProblem]()
     seen = dict[object, CheckedFields]()
     for number, fact in enumerate(facts, start=1):
-        row = Row(number, {LOCAL_ID: str(fact.pupil)}, file=SOURCE)
+        row = Row(number, {LOCAL_ID: str(fact.pupil)}, file=source)
         if not isinstance(fact.pupil, str):
             problems.append(row.problem(LOCAL_ID, Sentence(NO_TEXT, type(fact.pupil).__name__)))
         elif fact.kind not in kinds:

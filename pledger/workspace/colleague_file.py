@@ -5,7 +5,8 @@
     [signed, signature]
     signed = [1, writer key, reader key, sealed content]
     content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...],
-               slip_events: [event...], lists: [decision...]}
+               slip_events: [event...], lists: [decision...], feed_lists: {source: list}, decided: {case:
+               word}}
 
 Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
 key. Therefore the writer signs the file, and `pledger.workspace.colleagues` accepts only files from keys that
@@ -23,6 +24,7 @@ from ledger.crypto import SigningKey
 from ledger.errors import Malformed, VerificationError
 from ledger.records.erasure import SlipEvent
 from ledger.sentence import Sentence
+from pledger.workspace.feed_lists import CaseDecisions, FeedLists
 from pledger.workspace.no_marks import Noted
 from pledger.workspace.outbox import OutboxEntry, StoredEntry, format_stored, parse_stored
 from pledger.workspace.pupil import Pupil
@@ -54,6 +56,10 @@ class ColleagueFile:
     """Further and ended slips, so that the reader notices a proof of an erasure that leaves a parent out."""
     lists: Decisions = field(default_factory=dict)
     """The school's subjects and own marks."""
+    feed_lists: FeedLists = field(default_factory=dict)
+    """From a feed: the rows that it has left to a person."""
+    decided: CaseDecisions = field(default_factory=dict)
+    """For a feed: the decisions about these rows."""
 
 
 class _Content(MapForm, frozen=True):
@@ -64,6 +70,8 @@ class _Content(MapForm, frozen=True):
     pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
     no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
     lists: Annotated[Decisions, bounded(0, LISTED_MAX)]
+    feed_lists: Annotated[FeedLists, bounded(0, LISTED_MAX)]
+    decided: Annotated[CaseDecisions, bounded(0, ITEMS_MAX)]
     slip_events: Annotated[tuple[SlipEvent, ...], bounded(0, ITEMS_MAX)] = ()
 
 
@@ -77,6 +85,8 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
         no_marks=file.no_marks,
         slip_events=file.slip_events,
         lists=file.lists,
+        feed_lists=file.feed_lists,
+        decided=file.decided,
     )
     sealed = crypto.seal(crypto.Sealed.COLLEAGUE_FILE, crypto.sealing_key_of(reader), codec.dump(content))
     signed = codec.encode([VERSION, writer.public_key, reader, sealed])
@@ -112,6 +122,8 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
         no_marks=content.no_marks,
         slip_events=content.slip_events,
         lists=content.lists,
+        feed_lists=content.feed_lists,
+        decided=content.decided,
     )
 
 

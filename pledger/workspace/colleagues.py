@@ -7,6 +7,9 @@ the agency's log has the entry, so nobody can add a false mark. The copies are k
 The shared folder has a subfolder for each reader. The reader replaces a file by a signed acknowledgement
 after reading it. The writer writes a file again if it is gone without an acknowledgement. The writer deletes
 a file if a record in it was erased or hidden, or if nobody has read the file for a month.
+
+A feed is a colleague too. It gets the class register and no records. From a feed only its entries and its
+cases (`pledger.workspace.feed_lists`) are taken, so it changes no name.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ from ledger.crypto import SIGNATURE_BYTES, is_signature, sealing_key_of
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.entry import records_root
 from ledger.records.rights import is_kept_by
+from ledger.records.vocabulary import FEED
 from ledger.sentence import Sentence
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
@@ -36,12 +40,19 @@ from pledger.workspace.colleague_file import (
     seal_colleague_file,
     writer_of,
 )
+from pledger.workspace.feed_lists import (
+    OWN_LISTS,
+    decisions_for,
+    keep_lists_of,
+    note_case_decisions,
+    receive_lists,
+)
 from pledger.workspace.hidden import SETTLED, all_slip_events, note_slip_events
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry, without_hidden
 from pledger.workspace.pupil import Movement, MovementFact, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
-from pledger.workspace.school_lists import note_decisions, read_decisions
+from pledger.workspace.school_lists import note_decisions, note_subjects, read_decisions
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
 
@@ -89,6 +100,7 @@ class Colleague:
     """When the colleague wrote the newest class register that arrived here (milliseconds since 1970)."""
     taken: int = 0
     """Number of entries that came from the colleague."""
+    is_feed: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,7 +141,9 @@ def read_colleagues(store: SealedStore) -> Colleagues:
 
 def write_colleagues(store: SealedStore, colleagues: Colleagues) -> None:
     """Write the colleagues to the workspace, durable on return."""
-    _COLLEAGUES.write(store, colleagues)
+    with store.writing():
+        _COLLEAGUES.write(store, colleagues)
+        keep_lists_of(store, {colleague.key for colleague in colleagues.all})
 
 
 def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> Colleagues:
@@ -145,21 +159,28 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
     existing = read_colleagues(session.store)
     if key == session.signer.public_key:
         raise Usage("this is your own key: type the key from your colleague's settings")
-    if key not in _keys_of_school(session):
+    rights = _keys_of_school(session)
+    if key not in rights:
         raise Usage(_NO_RIGHT)
     if len(existing.all) >= COLLEAGUES_MAX:
         raise Usage("you have {count} colleagues already: remove one of them first", COLLEAGUES_MAX)
-    colleague = Colleague(key=key, name=name, until=until, since_s=int(session.now().timestamp()))
+    colleague = Colleague(
+        key=key, name=name, until=until, since_s=int(session.now().timestamp()), is_feed=rights[key]
+    )
     colleagues = existing.with_colleague(colleague)
     write_colleagues(session.store, colleagues)
     return colleagues
 
 
-def _keys_of_school(session: Session) -> set[bytes]:
-    """Return the keys that may write records of this school. The own key may have rights elsewhere too."""
-    unit = session.workspace.settings.unit
+def _keys_of_school(session: Session) -> dict[bytes, bool]:
+    """Return the keys that may write records of this school, each with whether it is a feed's.
+
+    The own key may have rights elsewhere too.
+    """
+    unit, keys = session.workspace.settings.unit, session.colleagues()
+    feeds = {granted.key for granted in keys if granted.role == FEED}
     return {
-        colleague.key for colleague in session.colleagues() if colleague.unit == unit and colleague.may_write
+        granted.key: granted.key in feeds for granted in keys if granted.unit == unit and granted.may_write
     }
 
 
@@ -175,10 +196,13 @@ def file_for(session: Session, reader: bytes) -> bytes:
     """
     colleague_keys = () if reader == session.signer.public_key else (reader,)
     colleague = read_colleagues(session.store).called(reader)
-    if colleague_keys and reader not in _keys_of_school(session):
+    rights = _keys_of_school(session) if colleague_keys else {reader: False}
+    if reader not in rights:
         raise Usage(_NO_RIGHT)
     if colleague and not _is_exchange_open(session, colleague):
         raise Usage("access for {name} has expired: add this colleague again", colleague.name)
+    if rights[reader]:
+        return seal_colleague_file(_file_for_feed(session, reader), session.signer, reader)
     entries = [
         stored
         for stored in _accepted_entries(session)
@@ -249,7 +273,14 @@ def _register_file(session: Session) -> ColleagueFile:
         no_marks=read_no_marks(session.store),
         slip_events=all_slip_events(session.store),
         lists=read_decisions(session.store),
+        feed_lists=OWN_LISTS.read(session.store),
     )
+
+
+def _file_for_feed(session: Session, feed: bytes) -> ColleagueFile:
+    """Return a file with the class register, the school's lists, and the decisions about a feed's cases."""
+    decided = decisions_for(session.store, feed)
+    return replace(_register_file(session), no_marks={}, slip_events=(), feed_lists={}, decided=decided)
 
 
 def _now_ms(session: Session) -> int:
@@ -297,6 +328,8 @@ def add_file(
     if sharing is not None and writer not in sharing:
         file = ColleagueFile(writer=writer, entries=file.entries)
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
+    if colleague and colleague.is_feed:
+        return _take_from_feed(session, file, colleague, is_newest=is_newest)
     taken = take_missing(session, file, colleague if is_newest else None, is_own=is_own)
     if colleague:
         changed = replace(colleague, taken=colleague.taken + taken.entries)
@@ -305,6 +338,21 @@ def add_file(
             names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
         write_colleagues(session.store, colleagues.with_colleague(changed))
+    return taken
+
+
+def _take_from_feed(
+    session: Session, file: ColleagueFile, feed: Colleague, *, is_newest: bool
+) -> ColleagueFileSummary:
+    """Store the new entries in a feed's file, with their subjects, and the feed's cases. Ignore the rest."""
+    taken = take_missing(session, ColleagueFile(writer=file.writer, entries=file.entries))
+    signed = (record.fields for stored in file.entries for record in stored.records)
+    note_subjects(session.store, signed, _now_ms(session))
+    feed = replace(feed, taken=feed.taken + taken.entries)
+    if is_newest:
+        receive_lists(session.store, feed.key, file.feed_lists)
+        feed = replace(feed, names_ms=min(file.made_ms, _now_ms(session)))
+    write_colleagues(session.store, read_colleagues(session.store).with_colleague(feed))
     return taken
 
 
@@ -330,6 +378,7 @@ def take_missing(
     note_slip_events(session.store, file.slip_events)
     note_no_marks(session.store, file.no_marks)
     note_decisions(session.store, file.lists)
+    note_case_decisions(session.store, file.decided)
     return ColleagueFileSummary(entries=len(new) + len(completed), pupils=pupils)
 
 
@@ -450,6 +499,12 @@ def exchange(session: Session) -> int:
         for colleague in colleagues.all
         if colleague.key in rights and _is_exchange_open(session, colleague)
     }
+    for colleague in colleagues.all:
+        if rights.get(colleague.key) and not colleague.is_feed:  # the registrar has granted the key anew
+            sharing.discard(colleague.key)
+            write_colleagues(
+                session.store, read_colleagues(session.store).with_colleague(replace(colleague, is_feed=True))
+            )
     _remove_files_for_others(folder, own_key, sharing)
     if not colleagues.all:
         return 0
@@ -597,13 +652,15 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
         unread[name] = hashlib.sha256(sealed).digest()
 
     ids = {*session.outbox.accepted_ids(), *session.shared.accepted_ids()} - given.keys()
-    for stored in _accepted_entries(session, ids):
+    for stored in () if colleague.is_feed else _accepted_entries(session, ids):
         if stored.submission.entry.header.author != colleague.key:
             file = ColleagueFile(writer=session.signer.public_key, entries=(_for_colleague(stored),))
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
-    names = _register_file(session)
-    digest = _digest([names.pupils, names.no_marks, names.slip_events, names.lists])
+    names = _file_for_feed(session, colleague.key) if colleague.is_feed else _register_file(session)
+    digest = _digest(
+        [names.pupils, names.no_marks, names.slip_events, names.lists, names.feed_lists, names.decided]
+    )
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))
         write(f"{_NAMES}-{digest.hex()}", names)  # with a new name: the reader may be deleting the old file

@@ -42,7 +42,7 @@ class PostgresServer:
     def __init__(self, programs: Path) -> None:
         memory = Path("/dev/shm")
         self.folder = Path(tempfile.mkdtemp(prefix="pledger-pg-", dir=memory if memory.is_dir() else None))
-        self._programs = programs
+        self.programs = programs
         self._user = None
         if os.getuid() == 0:  # as which it refuses to run
             known = {user.pw_name for user in pwd.getpwall()}
@@ -112,7 +112,7 @@ class PostgresServer:
     def _run(self, program: str, *words: str) -> subprocess.Popen[bytes]:
         with (self.folder / "log").open("ab") as log:
             return subprocess.Popen(
-                [self._programs / program, *words],
+                [self.programs / program, *words],
                 cwd=self.folder,
                 user=self._user,
                 stdin=subprocess.DEVNULL,

@@ -189,8 +189,8 @@ def test_who_writes_is_as_the_default_list_says() -> None:
         return {role for role, _ in kind.writers}
 
     kinds = RECORD_SCHEMA.kinds
-    assert writers(kinds["subject_result"]) == {"class_teacher", "subject_teacher", "clerk"}
-    assert writers(kinds["attendance_summary"]) == {"class_teacher", "subject_teacher", "clerk"}
+    assert writers(kinds["subject_result"]) == {"class_teacher", "subject_teacher", "clerk", "feed"}
+    assert writers(kinds["attendance_summary"]) == {"class_teacher", "subject_teacher", "clerk", "feed"}
     assert all(writers(kinds[name]) == {"clerk"} for name in ("enrolment", "transfer", "alias"))
     family = "consent consent_withdrawal restriction request access objection handover notice family_key"
     assert all("system" in writers(kinds[name]) for name in family.split())

@@ -506,7 +506,9 @@ def test_an_auditor_is_none_of_the_staff(office: OfficeStaff, school: School) ->
 
 
 @pytest.mark.parametrize("is_clerk_too", [False, True])
-def test_a_feed_is_never_the_second_member_of_staff(office: OfficeStaff, school: School, is_clerk_too: bool) -> None:
+def test_a_feed_is_never_the_second_member_of_staff(
+    office: OfficeStaff, school: School, is_clerk_too: bool
+) -> None:
     """The clerk who runs the feed can use its key, and would be two people."""
     school.take(school.agency.grant("journal", role="feed"))
     if is_clerk_too:

@@ -1,0 +1,105 @@
+"""Runs ``pledger import --unattended``, and reports it. A timer keeps the report, so it names no pupil."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from cli.terminal import output
+from cli.terminal.answer import Part
+from cli.terminal.import_dialog import ImportOptions, read_input, read_saved
+from cli.terminal.results import answer_of
+from ledger.errors import StoreError
+from pledger.errors import Usage
+from pledger.i18n import say, translated
+from pledger.workspace.colleagues import read_colleagues
+from pledger.workspace.feed import FeedRun, run_feed
+from pledger.workspace.feed_source import Source
+from pledger.workspace.session import Session
+
+_SOURCE_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
+_FOR_PEOPLE = (
+    "sheet",
+    "assignments",
+    "save_reading",
+    "notice_hash",
+    "notice_file",
+    "skip_bad",
+    "again",
+    "offline",
+)
+
+
+def take_source(options: ImportOptions, name: str) -> Source:
+    """Read the source that the options name. The caller has not locked the workspace yet: a pipe may be
+    slow."""
+    if not _SOURCE_NAME.fullmatch(name):
+        raise Usage("--unattended needs --source NAME, of up to 40 small Latin letters, digits and dashes")
+    if any(getattr(options, option) for option in _FOR_PEOPLE):
+        raise Usage(
+            "--unattended takes all answers from --reading, and needs the node: leave out the other options"
+        )
+    reading = read_saved(options.reading) if options.reading else None
+    try:
+        data = read_input(options.file)
+    except StoreError as error:
+        output.remark(str(error))
+        data = b""  # so that the office learns of it, as of an empty source
+    return Source(name=name, data=data, reading=reading, encoding=options.encoding or "")
+
+
+def run_and_report(session: Session, source: Source, confirmed: int | None, *, dry_run: bool) -> None:
+    """Run the feed, print what has happened, and end the command."""
+    run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
+    errors = [*run.added.errors, *run.corrected.errors]
+    code = output.REFUSED if run.is_held else output.INCOMPLETE if run.cases else output.DONE
+    code = max([code, *(output.judge_error(error)[0] for error in errors)])
+    output.show({**_value(run), "source": source.name, "exit_code": code}, *_parts(run, dry_run=dry_run))
+    for error in errors:
+        output.fail(error, as_json=False)
+    colleagues = read_colleagues(session.store)
+    if not (colleagues.folder and colleagues.all):
+        output.remark(say("No office gets the list of this feed: see pledger staff colleagues --help."))
+    output.finish(code)
+
+
+def _value(run: FeedRun) -> dict[str, Any]:
+    return {
+        "unchanged": run.unchanged,
+        "new": run.new,
+        "changed": run.changed,
+        "unwanted": run.unwanted,
+        "recorded": run.added.recorded,
+        "corrected": run.corrected.recorded,
+        "waiting": run.added.waiting + run.corrected.waiting,
+        "is_held": run.is_held,
+        "cases": dict(Counter(case.reason for case in run.cases)),
+        "account": run.account.counts if run.account else None,
+    }
+
+
+def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
+    if run.account:
+        yield translated(run.account.summary)
+    yield say(
+        "Unchanged: {unchanged}. New: {new}. Changed: {changed}. Not wanted by families: {unwanted}.",
+        run.unchanged,
+        run.new,
+        run.changed,
+        run.unwanted,
+    )
+    yield from answer_of(run.added).parts
+    yield from answer_of(run.corrected).parts
+    if run.cases:
+        yield say("Cases that wait for the clerk in the office: {cases}.", len(run.cases))
+    if run.is_held:
+        yield say(
+            "This would correct {changed} of {live} records. Confirm that in the office, or add "
+            "--corrections {changed}.",
+            changed=run.changed,
+            live=run.live,
+        )
+    if dry_run or not (run.added.entries or run.corrected.entries):
+        yield say("Nothing was signed.")
