@@ -12,8 +12,8 @@ async function makeLink({label, until, parts}) {
     for (const part of [...others, first]) {
       sent.push(part);
       await (part === first
-        ? sendLink(part, until, listed, [label, first.secret, noted])
-        : sendLink(part, until, null, []));
+        ? sendLink(part, until, {listed, note: [label, first.secret, noted]})
+        : sendLink(part, until, {partOf: first.slip.seen.who}));
     }
   } catch (problem) {
     sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has the secret of what stays
@@ -32,16 +32,16 @@ async function makeLink({label, until, parts}) {
   ]);
 }
 
-// Makes a link at one node. `listed` is null for a part.
-async function sendLink({slip, records, name, nameSecret, secret}, until, listed, note) {
+// Makes a link at one node. A part has only `partOf`: the hash of the name on the slip of the first link.
+async function sendLink({slip, records, name, nameSecret, secret}, until, {listed = [], note = [], partOf = ""}) {
   const key = await linkKey(secret);
   await ask(slip.node, slip.key, "link", {
     key: key.publicKey,
-    sealed_name: await sealPadded("name", key, [nameSecret, name, listed || []]),
+    sealed_name: await sealPadded("name", key, [nameSecret, name, listed, partOf]),
     note: await sealPadded("note", slip.key, note),
     records: joined(...records.map(({record}) => record)),
     until: Date.parse(until) / 86400000,
-    is_part: listed ? 0 : 1
+    is_part: partOf ? 1 : 0
   });
 }
 

@@ -25,9 +25,9 @@ function knownDigits() {
 // Returns the digits that may be tried on a slip without a question, or "". The family has to agree once for each node,
 // and every time for a node outside the ledger, because anybody can write the page's address.
 function digitsFor(slip) {
+  if (slip.hasSameDigits && isAtKnownNode(slip)) return knownDigits();
   const neighbour = slips.find((other) => other.seen && other.node.url === slip.node.url);
-  if (neighbour) return slip.hasSameDigits ? knownDigits() : neighbour.digits;
-  return slip.hasSameDigits && isAtKnownNode(slip) ? knownDigits() : "";
+  return neighbour ? neighbour.digits : "";
 }
 
 // Shows the portfolio of a slip that has just answered.

@@ -82,7 +82,7 @@ function slipsIn(address) {
   const found = behindHash(address)
     .split(",")
     .map((part) => form.exec(part))
-    .filter(Boolean);
+    .filter((match) => match && urlIn(match[3]));
   return Promise.all(
     found.map(([, seed, names, url, child, former, same], at) => {
       const [name, school] = namesIn(names);
@@ -93,9 +93,19 @@ function slipsIn(address) {
         isFormer: Boolean(former),
         hasSameDigits: Boolean(same)
       };
-      return newSlip(unhex(seed), url ? url.replace(/%\w\w/g, unescape) : PAGE_URL, statements);
+      return newSlip(unhex(seed), urlIn(url), statements);
     })
   );
+}
+
+// Returns the node that an address names for a slip; "" for anything but a host, because the page shows this text.
+function urlIn(text) {
+  try {
+    const url = text ? decodeURIComponent(text) : PAGE_URL;
+    return !text || /^https?:\/\/[\w.:[\]\u0400-\u04ff-]+\/$/.test(url) ? url : "";
+  } catch (error) {
+    return "";
+  }
 }
 
 // Anybody can write an address. So a name with a telephone number or a web address in it is not shown.

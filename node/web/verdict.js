@@ -29,6 +29,13 @@ function namesAgree({parts}) {
   return parts.every(({name}) => isSameName(name, parts[0].name));
 }
 
+// Returns how many records an earlier part shows too. A slip can put the same prize into several parts.
+function repeatsIn({parts}) {
+  const records = flat(parts.map((part) => part.records)).filter((record) => isMark(record) || isAchievement(record));
+  const texts = records.map(({by, kind, fields}) => JSON.stringify([organisationKey(by), kind, fields]));
+  return texts.length - unique(texts).length;
+}
+
 function marksCountText(shown, held) {
   return t("{shown} of {count} marks", {shown, count: held});
 }
@@ -52,6 +59,10 @@ function shortcomings(reading) {
       t("Genuine, but the names differ"),
       t("The records are held under different names: {names}.", {names})
     ]);
+  }
+  const repeats = repeatsIn(reading);
+  if (repeats) {
+    found.push([t("Genuine, but records are repeated"), t("Repetitions of a record: {size}.", {size: repeats})]);
   }
   const fewer =
     unshown === 1

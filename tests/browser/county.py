@@ -117,6 +117,7 @@ class CountySlip(HeldSlip):
         parts: Sequence[tuple[str, bytes]] = (),
         *,
         is_part: int = 0,
+        part_of: str = "",
         name: str = "",
         salt_end: bytes = b"",
     ) -> bytes:
@@ -125,16 +126,19 @@ class CountySlip(HeldSlip):
         key = link_key(secret).public_key
         terms = {
             "key": key,
-            "sealed_name": seal_name(key, name or self.name, name_secret(self.seed) + salt_end, parts),
+            "sealed_name": seal_name(
+                key, name or self.name, name_secret(self.seed) + salt_end, parts, part_of
+            ),
             "records": b"".join(self.records()),
             "until": day_number(datetime.datetime.now(datetime.UTC).date()) + 99,
         }
         assert self.ask("link", terms | {"is_part": is_part, "note": bytes(1024)}) == {}
         return secret
 
-    def part(self, **changes: Any) -> tuple[str, bytes]:
-        """Make a part, and return it as a first link lists it."""
-        return self.agency, self.link(**{"is_part": 1} | changes)
+    def part(self, first: CountySlip, **changes: Any) -> tuple[str, bytes]:
+        """Make a part for a link of the slip ``first``, and return it as that link lists it."""
+        who = name_hash(first.name, name_secret(first.seed)).hex()
+        return self.agency, self.link(**{"is_part": 1, "part_of": who} | changes)
 
     def check_address(self, *parts: tuple[str, bytes], **changes: Any) -> str:
         """Make a first link, and return its address."""

@@ -5,11 +5,13 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from ledger.records.slip import format_seed
 from ledger.sentence import Sentence
+from node.records.links import Links
 from pledger.i18n import Language, in_language
 from tests.browser.chromium import Browser
 from tests.browser.county import ABOUT, DIGITS, NAME, SCAN, TITLES, County, CountySlip, running_county
@@ -230,13 +232,13 @@ def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(
         assert paper.has_amber and paper.contains(sentence) and "genuine" not in paper.text.lower()
 
     school, music = county.slip("council"), county.slip("music")
-    address = school.check_address(music.part())
+    address = school.check_address(music.part(school))
     assert verdict(phone, address) == ("green", GREEN)
     with county.stopped("music"):
         assert_amber(address, "Only partly checked", f"{TITLES['music']} did not answer")
         enter(phone, school, music)
         assert "did not answer, so its records are missing" in phone.text and "Silver" in phone.text
-    cousin = school.check_address(county.slip("sport", "Nina Fernleigh").part())
+    cousin = school.check_address(county.slip("sport", "Nina Fernleigh").part(school))
     assert_amber(cousin, "Genuine, but the names differ", f"Nina Fernleigh ({CLUB})")
     school.ask("dispute", {"record": school.records("subject_result")[0], "reason": "wrong_fact"})
     for link in (school.check_address(), address):  # made after the objection, and before
@@ -248,24 +250,69 @@ def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(
 def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
     school, club, music = (county.slip(agency) for agency in ("council", "sport", "music"))
     for refused in (
-        ("elsewhere", club.part()[1]),
-        (club.url, club.part()[1]),
-        club.part(is_part=0),  # a namesake's certificate
-        ("music", club.part()[1]),
+        ("elsewhere", club.part(school)[1]),
+        (club.url, club.part(school)[1]),
+        club.part(school, is_part=0),  # a namesake's certificate
+        ("music", club.part(school)[1]),
     ):
         assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
         assert "was refused" in phone.text and "2nd place" not in phone.text
-    nested = school.check_address(club.part(parts=[music.part()]))
+    nested = school.check_address(club.part(school, parts=[music.part(school)]))
     assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
-    stranger, twice = county.slip("sport", "Anna Nadia Fernleigh"), club.part()
+    stranger, twice = county.slip("sport", "Anna Nadia Fernleigh"), club.part(school)
     for forged in (
         school.check_address(name="Another Child"),
-        school.check_address(stranger.part(name=NAME)),
-        school.check_address(stranger.part(name=NAME, salt_end=b"Anna ")),
+        school.check_address(stranger.part(school, name=NAME)),
+        school.check_address(stranger.part(school, name=NAME, salt_end=b"Anna ")),
         school.check_address(twice, twice),
     ):
         assert checked(phone, forged) == "Not genuine" and "Silver" not in phone.text
     assert phone.complaints(but=["403"]) == []
+
+
+def test_no_reader_lists_the_part_of_a_namesakes_link(phone: Browser, county: County) -> None:
+    """Whoever opens a combined link learns the secrets of its parts."""
+    namesake, club = county.slip("council"), county.slip("sport")
+    part = club.part(namesake)
+    assert verdict(phone, namesake.check_address(part)) == ("green", GREEN)
+    assert verdict(phone, county.slip("council").check_address(part)) == ("amber", "Only partly checked")
+    assert "was refused" in phone.text and "2nd place" not in phone.text
+
+
+def test_no_family_wins_a_prize_twice_by_two_parts(phone: Browser, county: County) -> None:
+    school, club = county.slip("council"), county.slip("sport")
+    address = school.check_address(club.part(school), club.part(school))
+    assert verdict(phone, address) == ("amber", "Genuine, but records are repeated")
+
+
+def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
+    phone: Browser, county: County, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It cannot borrow a title, spoil the count of missing records, or keep the other parts from showing."""
+    school, club = county.slip("council"), county.slip("sport")
+    address, honest, lies = school.check_address(club.part(school)), Links.answer, dict[str, Any]()
+
+    def answer(links: Links, key: bytes, day: int) -> dict[str, Any]:
+        found = honest(links, key, day)
+        return found | lies if found["is_part"] else found
+
+    monkeypatch.setattr(Links, "answer", answer)
+    ministry = {"id": "school-1", "title": CLUB, "town": "", "telephone": "", "registered_by": "The Ministry"}
+    prize = {"kind": "sport_award", "period": "2025/2026", "fields": {"title": "Cup", "date": "2026-02-14"}}
+    lies |= {"about": ministry, "records": [prize, prize | {"kind": "project", "by": ministry}]}
+    assert verdict(phone, address) == ("green", GREEN)
+    assert f"Registered by {TITLES['sport']}" in phone.text and "Ministry" not in phone.text
+    for lie in (
+        {"missing": None},
+        {"records": 7},
+        {"until": {}},
+        {"records": [prize | {"fields": {"title": "Cup", "date": 7}}]},
+        {"records": [prize | {"fields": {"title": {}, "date": "2026-02-14"}}]},
+    ):
+        lies.clear()
+        lies |= lie
+        assert verdict(phone, address) == ("amber", "Only partly checked"), lie
+        assert "was refused" in phone.text and "Silver" in phone.text
 
 
 def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
@@ -323,7 +370,7 @@ def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tm
     """Both browsers print the page's address in the margin. Firefox shortens it, so a part must not be
     there."""
     school, club = county.slip("council"), county.slip("sport")
-    address, link = bookmark(school, club), school.check_address(club.part())
+    address, link = bookmark(school, club), school.check_address(club.part(school))
     enter(phone, school, club)
     papers = [printed(phone)]
     assert school.seed.hex() in phone.run("return location.href"), "the bookmark is back"
