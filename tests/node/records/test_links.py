@@ -100,7 +100,7 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
     assert [seen["kind"] for seen in found["records"]] == ["subject_result"] and found["missing"] == 0
     padded = crypto.open_sealed(crypto.Sealed.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"])
-    secret, name, _ = codec.decode(padded[2 : 2 + int.from_bytes(padded[:2])])
+    secret, name, *_ = codec.decode(padded[2 : 2 + int.from_bytes(padded[:2])])
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
     school.restart()
     link.node = school.node
@@ -278,6 +278,32 @@ def test_what_an_issuer_adds_after_the_child_has_left_is_shown_only_to_the_issue
     assert "exams" not in [look["school"] for look in saved["looks"]]
     assert parent.ask("link", **terms(os.urandom(16), late), **OF_FAMILY) == "node.unreadable"
     assert show(school, parent, early).field("years")[0]["held"] == 2
+
+
+@pytest.mark.parametrize("trick", ["withdraw", "correct"])
+def test_the_former_school_uncovers_nothing_by_taking_the_leaving_back(
+    school: School, parent: Parent, trick: str
+) -> None:
+    """What the issuer adds while the child is back is shown as usual."""
+    exam = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
+    late, back = mark("anna", "physics", number=83, **exam), mark("anna", "russian", number=84, **exam)
+    school.take(school.agency.grant("board", unit="exams", role="examiner", is_issuer=True))
+    today = day_of(DAY).isoformat()
+    left: dict[str, Any] = {"from_org": "school-1", "exit_type": "transferred"}
+    transfer = record("transfer", date=day_of(DAY - 1).isoformat(), **left)
+    school.enter(transfer, number=90)
+    school.enter(late, by="board", number=83)
+    assert school.reads("board", late)
+    tricks = {
+        "withdraw": record("transfer", number=91, supersedes=transfer.hash, reason_code="decision_changed"),
+        "correct": record("transfer", number=91, supersedes=transfer.hash, date=today, **left),
+    }
+    school.enter(tricks[trick], number=91)
+    seen = parent.see()
+    assert "physics" not in repr(seen) and "exams" not in [look["school"] for look in seen["looks"]]
+    assert not school.reads("clerk", late)
+    school.enter(back, by="board", number=84)
+    assert bool(school.reads("clerk", back)) == (trick == "withdraw")
 
 
 def test_nobody_shows_what_is_not_the_familys_to_show(school: School, parent: Parent) -> None:
