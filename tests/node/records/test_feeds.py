@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ledger.records.record import Record
+from ledger.records.record_types import ACHIEVEMENTS, default_schema_json, parse_record_schema
+from node.admin.grants import scope_for
 from pledger.protocol.signed_request import PortfolioNews, ask_erasure_proofs, ask_news
 from tests.support.agencies import mark
 from tests.support.school import ANNA, OfficeStaff, Parent, School, Staff
@@ -62,3 +64,10 @@ def test_a_feed_learns_of_erasures_as_a_clerk_does(
     feed.now_ms = office.clerk.now_ms
     proofs = feed.run(ask_erasure_proofs([FIRST.pseudonym], feed.asker()))
     assert isinstance(proofs, list) and len(proofs) == 1
+
+
+@pytest.mark.parametrize("country", ["russia", "england"])
+def test_a_registrar_can_grant_a_feed_only_results(country: str) -> None:
+    schema = parse_record_schema(default_schema_json(country))
+    scope = scope_for(schema, "feed", "all", unit="school-1", is_issuer=False)
+    assert set(scope.kinds) == {"subject_result", "attendance_summary", *ACHIEVEMENTS} & schema.kinds.keys()
