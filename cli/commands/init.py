@@ -152,7 +152,11 @@ def _resume(options: AgencyOptions, school: _SchoolOptions | None) -> FirstClerk
     """Check that an earlier ``init`` has left this directory unfinished, and return the founder's rights."""
     unfinished, config = setup.read_unfinished(options.directory), load_config(options.directory)
     if unfinished is None or unfinished.invitation:
-        raise Usage("{directory} is an agency already: choose another --dir", options.directory)
+        raise Usage(
+            "{directory} is an agency already: pledger node run starts its node. To found a second ledger, "
+            "choose another --dir and --home",
+            options.directory,
+        )
     check_same_agency(options, config)
     output.remark(say("An earlier attempt has founded the ledger in {path}. Going on.", options.directory))
     return None if school is None else _plan_clerk(school, load_rosters(config)[0][-1].record_schema)

@@ -67,6 +67,9 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
     If nothing was typed, the optional fields are asked too. A wrong answer is asked again. Raises
     `ListRefused` for a typed value that is wrong, and if a required field gets no answer.
     """
+    if any(text and name not in kind.fields for name, text in typed.items()):
+        # No answer could mend a misspelt field, so it is refused before any question.
+        return typed_draft(session, kind.name, local_id, typed, say("command line"))
     asked = [
         name for name in typed_fields(kind) if not typed.get(name) and (name in kind.required or not typed)
     ]

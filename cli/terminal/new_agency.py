@@ -9,6 +9,8 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from cli.terminal import output
+from ledger.errors import Malformed
+from ledger.governance.names import check_telephone
 from node.admin.agency import AgencyPlan, free_loopback_url, id_from, plan_agency
 from node.admin.setup import ChosenPassphrases, offline_key_file
 from node.directory.config import Config
@@ -55,8 +57,20 @@ def ask_about(
     if town is None:
         town = output.ask_line(say("Its town (or nothing)")) or None
     if telephone is None:
-        telephone = output.ask_line(say("Its telephone, for families (or nothing)")) or None
+        telephone = _ask_telephone()
     return title, town, telephone
+
+
+def _ask_telephone() -> str | None:
+    """Return the number that a person types; None for no answer. A wrong answer is asked again."""
+    while telephone := output.ask_line(say("Its telephone, for families (or nothing)")):
+        try:
+            check_telephone(telephone)
+        except Malformed as error:
+            output.remark(output.text_of(error))
+        else:
+            return telephone
+    return None
 
 
 def check_same_agency(options: AgencyOptions, config: Config) -> None:

@@ -24,22 +24,31 @@ _STARTING = ("empty", "peers_silent")
 
 
 def await_own_node(workspace: WorkspaceFolder) -> None:
-    """Return when the workspace's node has started, or after `START_MAX_S`. The caller reports a failure."""
+    """Return when the workspace's node has started, or after `START_MAX_S`. The caller reports a failure.
+
+    Raises `Unreachable` if the node of another ledger has taken the port, such as that of an earlier trial.
+    """
     if not workspace.settings.has_own_node:
         return
     url, start_s, is_told = workspace.settings.url, time.monotonic(), False
-    while _is_starting(url) and (waited_s := time.monotonic() - start_s) < START_MAX_S:
+    ledger_id = workspace.settings.ledger_id
+    while _is_starting(url, ledger_id) and (waited_s := time.monotonic() - start_s) < START_MAX_S:
         if waited_s > QUIET_S and not is_told:
             output.remark(say("Waiting for the node at {url}. It is started by: pledger node run", url))
             is_told = True
         time.sleep(POLL_S)
 
 
-def _is_starting(url: str) -> bool:
+def _is_starting(url: str, ledger_id: str) -> bool:
     from pledger.client.http_client import HttpClient
 
     try:
         with HttpClient(url, START_MAX_S) as client:
-            return client.run(fetch_json("/v1/status")).get("cause") in _STARTING
+            status = client.run(fetch_json("/v1/status"))
     except (Unreachable, ProblemAnswer) as error:
         return type(error) is Unreachable  # nobody listens yet; its subclasses are other troubles
+    if status.get("ledger_id", ledger_id) != ledger_id:
+        raise Unreachable(
+            "the node of another ledger answers at {url}: stop it, and start yours with pledger node run", url
+        )
+    return status.get("cause") in _STARTING

@@ -36,8 +36,14 @@ def check_about(about: About) -> None:
     check_title(about.title)
     if about.town:
         check_title(about.town)
-    if about.telephone and not _TELEPHONE.fullmatch(about.telephone):
+    if about.telephone:
+        check_telephone(about.telephone)
+
+
+def check_telephone(text: str) -> None:
+    """Raise `Malformed` unless the text is one telephone number."""
+    if not _TELEPHONE.fullmatch(text):
         raise Malformed(
             "{text} is not a telephone number: write one number, such as +7 000 555-01-07",
-            repr(about.telephone[:TITLE_CHARS_MAX]),
+            repr(text[:TITLE_CHARS_MAX]),
         )

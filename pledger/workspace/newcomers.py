@@ -7,6 +7,7 @@ would tidy a value or ask a person, a newcomer has a problem.
 from __future__ import annotations
 
 import datetime
+import unicodedata
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
@@ -105,7 +106,7 @@ def _fault_of(value: object) -> str:
         return Sentence(NO_TEXT, type(value).__name__)
     if not value.strip():
         return Sentence("must not be empty")
-    return cell_fault(value) or (_as_changed(clean(value)) if clean(value) != value else "")
+    return cell_fault(value) or (_as_changed(value, clean(value)) if clean(value) != value else "")
 
 
 def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[CellProblem]:
@@ -115,8 +116,10 @@ def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[Ce
         yield row.problem(LOCAL_ID, child.text, code)
     for name, text in row.cells.items() if child.is_chosen else ():
         if child.row.cells[name] != text:
-            yield row.problem(name, _as_changed(child.row.cells[name]))
+            yield row.problem(name, _as_changed(text, child.row.cells[name]))
 
 
-def _as_changed(text: str) -> str:
+def _as_changed(given: str, text: str) -> str:
+    if given != text == unicodedata.normalize("NFC", given):  # the two look alike
+        return Sentence("has accents as separate characters: give it in the Unicode form NFC")
     return Sentence("can be recorded only as {text}: give that value", repr(text))

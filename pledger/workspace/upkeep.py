@@ -20,7 +20,9 @@ def catch_up(session: Session, *, renews: bool = True) -> None:
     followed = session.follow()
     if followed.cards is None:
         url = session.workspace.settings.url
-        raise followed.failed or Unreachable("{url} does not show the keys of the agency's node", url)
+        raise followed.failed or Unreachable(
+            "no valid answer from {url}: check that the agency's node runs there", url
+        )
     if renews:
         session.screen.tell(*session.look_after().news())
     if session.outbox.waiting():

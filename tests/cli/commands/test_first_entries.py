@@ -113,6 +113,38 @@ def test_append_asks_for_what_is_missing_and_asks_again_after_a_wrong_answer(use
     assert "--pupil LOCAL_ID title=… date=…" in user.say("kinds", "contest_award")
 
 
+def test_a_misspelt_field_is_refused_before_any_question(user: NewUser) -> None:
+    user.run(*NADIA, *NOTICE)
+    said = user.say(*AWARD[:4], "titel=Maths Challenge", AWARD[-1], answers=[], code=4)
+    assert "titel" in said and "Title, " not in said
+
+
+def test_a_person_has_three_tries_for_the_passphrase(user: NewUser) -> None:
+    user.environment["PLEDGER_PASSPHRASE"] = "not the passphrase"
+    assert "The passphrase is wrong" not in user.say("pupils", answers=[], code=1)
+    user.environment["PLEDGER_PASSPHRASE"] = None
+    assert user.say("pupils", answers=["one", "two", PASSPHRASE]).count("The passphrase is wrong") == 2
+    assert "does not open it" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)
+
+
+def test_the_node_of_another_ledger_at_the_port_is_named(tmp_path: Path, nodes: Nodes) -> None:
+    earlier = NewUser(tmp_path / "earlier")
+    later = NewUser(tmp_path / "later", port=earlier.port)
+    earlier.init()
+    later.init()
+    earlier.serve(nodes)
+    for words in ((*NADIA, *NOTICE), ("verify",)):
+        assert "the node of another ledger answers" in later.say(*words, code=5)
+
+
+def test_init_asks_again_for_a_telephone_number_and_later_names_the_next_command(tmp_path: Path) -> None:
+    founder = NewUser(tmp_path / "home")
+    words = ("init", "--agency", "district", "--url", founder.url, "--school-title", SCHOOL, "--town", "Wren")
+    said = founder.say(*words, answers=["ask me", "020 7946 0000"])
+    assert "'ask me' is not a telephone number" in said and "Founded ledger" in said
+    assert "pledger node run starts its node" in founder.say("init", code=2)
+
+
 def test_portfolio_and_verify_say_what_still_waits(user: NewUser) -> None:
     user.run(*NADIA, *NOTICE)
     user.run(*AWARD, "--offline")

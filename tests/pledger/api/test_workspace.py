@@ -237,7 +237,7 @@ def test_without_the_node_nothing_is_signed(
     monkeypatch.undo()
     nodes.served[0].stop()
     for call in (*calls, lambda: school.portfolio("p1"), lambda: school.wait(record)):
-        with pytest.raises(Unreachable):
+        with pytest.raises(Unreachable, match="check that the agency's node runs"):
             call()
     assert clerk.entries() == before and "subject_result" in school.kinds()
 
@@ -357,6 +357,12 @@ def test_calls_work_in_a_running_event_loop(school: Workspace) -> None:
         return pledger.verify(school.url, school.ledger_id).verdict
 
     assert asyncio.run(work()) == "verified"
+
+
+def test_a_name_with_separate_accents_is_told_what_differs(clerk: Clerk) -> None:
+    zoe = Newcomer("p1", "Zoe\N{COMBINING DIAERESIS} Smith", "10A", since=FIRST_DAY, how="new")
+    with pytest.raises(Rejected, match="Unicode form NFC"):
+        program_of(clerk).enrol(zoe, notice=NOTICE)
 
 
 def test_each_trouble_has_its_own_error(clerk: Clerk, tmp_path: Path) -> None:
