@@ -14,15 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from cli.commands.verify import _judge_source
 from ledger.errors import LedgerError, Malformed, MissingData
 from ledger.governance.roster import parse_roster, roster_hash
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import decode_bundle, encode_bundle
-from ledger.verify.fast_path import judge_later
-from ledger.verify.ledger import quiet, verify
+from ledger.verify.ledger import verify
 from ledger.verify.report import Report
 from pledger.dossier.archive import members_of, write
+from pledger.dossier.audit import verify_place
 from pledger.dossier.sources import DirectorySource, ZipSource
 from tests.support import memory_ledger
 from tests.support.memory_ledger import MemorySource, World, key, record
@@ -57,7 +56,7 @@ def _roster_parsed_once(monkeypatch: pytest.MonkeyPatch) -> None:
 def judged(data: bytes, ledger_id: bytes, path: Path) -> Report:
     """Return the report of ``pledger verify`` on a file with the given bytes."""
     path.write_bytes(data)
-    return _judge_source(str(path), ledger_id, "leaf", quiet, judge_later)
+    return verify_place(str(path), ledger_id, "leaf")
 
 
 def verdict(data: bytes, ledger_id: bytes, path: Path) -> str:
