@@ -9,6 +9,7 @@ from typing import Any
 from cli.office.answers import Answer, GoTo, Page, PageRequest
 from cli.office.fields import line_about, line_of_fields
 from cli.office.office import Office, Route
+from ledger.records.record_types import check_fields
 from ledger.sentence import Sentence, unpack
 from pledger.errors import Usage
 from pledger.i18n import say
@@ -69,7 +70,10 @@ def _shown(seen: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
         record = seen.newest(record)
     in_ledger = say("not on this computer") if case.record and held is None else ""
     in_journal = case.written
-    if case.kind in seen.record_schema.kinds:
+    kind = seen.record_schema.kinds.get(case.kind)
+    if kind and check_fields(kind, dict(case.fields)):  # forged, or of an older record schema
+        in_journal = ", ".join(map(str, case.fields.values()))
+    elif kind:
         in_journal = (
             f"{spoken('title', case.kind)}: {line_of_fields(case.kind, case.fields, seen.record_schema)}"
         )

@@ -344,13 +344,18 @@ def add_file(
 def _take_from_feed(
     session: Session, file: ColleagueFile, feed: Colleague, *, is_newest: bool
 ) -> ColleagueFileSummary:
-    """Store the new entries in a feed's file, with their subjects, and the feed's cases. Ignore the rest."""
-    taken = take_missing(session, ColleagueFile(writer=file.writer, entries=file.entries))
-    signed = (record.fields for stored in file.entries for record in stored.records)
+    """Store the feed's own new entries, with their subjects, and the feed's cases. Ignore the rest.
+
+    Only new entries are checked against the log, so nothing is read from the others.
+    """
+    own = tuple(stored for stored in file.entries if stored.submission.entry.header.author == feed.key)
+    new = [stored for stored in own if not session.shared.has(stored.entry_id)]
+    taken = take_missing(session, ColleagueFile(writer=file.writer, entries=own))
+    signed = (record.fields for stored in new for record in stored.records)
     note_subjects(session.store, signed, _now_ms(session))
     feed = replace(feed, taken=feed.taken + taken.entries)
     if is_newest:
-        receive_lists(session.store, feed.key, file.feed_lists)
+        receive_lists(session.store, feed.key, file.feed_lists, _now_ms(session))
         feed = replace(feed, names_ms=min(file.made_ms, _now_ms(session)))
     write_colleagues(session.store, read_colleagues(session.store).with_colleague(feed))
     return taken

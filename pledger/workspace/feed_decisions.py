@@ -65,16 +65,19 @@ def decide_cases(session: Session, names: Collection[str], decision: Decision) -
 
 def _follow(session: Session, cases: Sequence[FeedCase]) -> None:
     """Record the rows of some cases, and withdraw the records that have no row. Check all before signing."""
+    _check_signed_by_feeds(session, {case.record for case in cases if case.reason == "missing"})
     rows = [case for case in cases if case.reason in SIGNED_AS_ROWS]
     drafts, problems = draft_facts([_fact_of(session, case) for case in rows], session.writer(), "journal")
     if problems:
         raise ListRefused(problems)
     plan = make_judged_plan(session, drafts, confirmed=DOUBTS)
-    shown = {case.record for case in rows}
+    shown = {(row, case.record) for row, case in enumerate(rows, start=1) if case.reason == "conflict"}
     if wrong := [
         problem
         for problem in plan.problems
-        if problem.correction is None or problem.existing is None or problem.existing.hash not in shown
+        if problem.correction is None
+        or problem.existing is None
+        or (problem.row, problem.existing.hash) not in shown
     ]:
         raise ListRefused(wrong)
     builder, find = prepare_corrections(
@@ -98,6 +101,19 @@ def _follow(session: Session, cases: Sequence[FeedCase]) -> None:
     recordings = record_plan(session, plan, offline=False), record_mends(session, mends, offline=False)
     if refusals := [refusal for recording in recordings for refusal in recording.refusals]:
         raise ListRefused(refusals)
+
+
+def _check_signed_by_feeds(session: Session, missing: set[bytes]) -> None:
+    """Raise `Usage` unless feeds have signed these records. A person's record is never missed in a source."""
+    feeds = received_lists(session.store)
+    signed = {
+        record.hash
+        for stored in session.shared.about([name.hex() for name in missing])
+        if stored.submission.entry.header.author in feeds
+        for record in stored.records
+    }
+    if not missing <= signed:
+        raise Usage("the feed misses a record that it has not signed: tell the person who looks after it")
 
 
 def _fact_of(session: Session, case: FeedCase) -> Fact:

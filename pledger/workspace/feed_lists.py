@@ -116,8 +116,15 @@ def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
     return {case.name: case.decision for case in cases if case.decision != "open"}
 
 
-def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists) -> None:
-    """Store a feed's newest lists in place of its earlier lists. Decisions about lasting cases stay."""
+def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int) -> None:
+    """Store a feed's newest lists in place of its earlier lists. Decisions about lasting cases stay.
+
+    A time in the future counts as now. It would silence the warning about a source that has stopped.
+    """
+    lists = {
+        source: replace(listed, read_ms=min(listed.read_ms, now_ms), tried_ms=min(listed.tried_ms, now_ms))
+        for source, listed in lists.items()
+    }
     decisions = decisions_for(store, feed)
     _RECEIVED.write(store, received_lists(store) | {feed: _decided(lists, decisions)})
 

@@ -6,6 +6,7 @@ The files in ``tests/vectors/feed`` are what a Moodle 4.3 with invented pupils g
 from __future__ import annotations
 
 import csv
+import html
 import json
 import os
 import re
@@ -13,20 +14,23 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from ledger.records.record import Record
+from ledger.records.record import Record, make_record
 from node.records.read import RecordAccess
+from pledger.errors import ListRefused, Usage
+from pledger.workspace.colleague_file import ColleagueFile, seal_colleague_file
 from pledger.workspace.colleagues import add_file, exchange, file_for
 from pledger.workspace.feed_decisions import decide_cases, open_cases
-from pledger.workspace.feed_lists import Decision
+from pledger.workspace.feed_lists import Decision, FeedCase, FeedList
+from pledger.workspace.school_lists import read_lists
 from pledger.workspace.session import Session
 from tests.support.agencies import REPOSITORY, Nodes
-from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, go_online, grant, live_records
+from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
 from tests.support.office_client import unlocked_office
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work, rename
@@ -73,6 +77,12 @@ class School:
             names = [case.name for _, case in open_cases(session.store) if case.reason == reason]
             assert names
             decide_cases(session, names, decision)
+
+    def forge(self, **content: Any) -> None:
+        """Give the clerk a file that a thief of the feed's key has made."""
+        file = ColleagueFile(writer=self.feed.signer.public_key, made_ms=2**62, **content)
+        with at_work(self.clerk) as session:
+            add_file(session, seal_colleague_file(file, self.feed.signer, session.signer.public_key))
 
     def record(self, pupil: str, subject: str = "Алгебра", term: str = "q1") -> Record | None:
         """Return a live mark on the clerk's computer."""
@@ -261,6 +271,67 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
         served.stop()
     school.feed.type("import", file, *words, code=5)
     assert len(school.feed.records()) == 1
+
+
+def test_a_thief_of_the_feeds_key_adds_no_subject_without_signing_it(school: School) -> None:
+    school.lines([mark("M-001")])
+    [stored] = school.feed.entries()
+    private, [record] = stored.submission.private, stored.records
+    assert private is not None
+    forged = make_record(
+        pseudonym=record.pseudonym,
+        kind=record.kind,
+        period=record.period,
+        fields={**record.fields, "subject_title": "Алхимия"},
+        basis=record.basis,
+        source=record.source,
+        salts=(bytes(16), bytes(16)),
+    )
+    submission = replace(stored.submission, private=replace(private, records=(forged,)))
+    school.forge(entries=(replace(stored, submission=submission),))
+    assert read_lists(school.clerk.store).subjects == ("Алгебра",)
+
+
+def test_a_thief_of_the_feeds_key_passes_on_no_persons_entry(school: School) -> None:
+    """The thief could say that its records were erased."""
+    colleague = colleague_of(school.clerk)
+    colleague.type("append", "subject_result", "--pupil", "M-001", *_typed(mark("M-001")))
+    [stored] = colleague.entries()
+    school.forge(entries=(stored.without({record.hash for record in stored.records}),))
+    with at_work(school.clerk) as session:
+        assert not session.shared.has(stored.entry_id)
+
+
+def test_a_thief_of_the_feeds_key_gets_no_clerk_to_change_a_persons_record_unawares(school: School) -> None:
+    school.clerk.type("append", "subject_result", "--pupil", "M-001", *_typed(mark("M-001", "5")))
+    record = school.record("M-001")
+    assert record is not None
+    missing = FeedCase(reason="missing", pseudonym=record.pseudonym, record=record.hash)
+    row = replace(missing, reason="conflict", kind=record.kind, fields={**record.fields, "value": "2"})
+    decoy = replace(row, pseudonym=school.clerk.register().pseudonyms()["M-002"])
+    for cases in ((missing,), (replace(row, reason="doubt"),), (replace(row, record=b""), decoy)):
+        school.forge(feed_lists={"moodle": FeedList(cases=cases)})
+        with pytest.raises((Usage, ListRefused)):
+            school.decide(cases[0].reason, "follow")
+        assert school.value("M-001") == "5"
+    school.forge(feed_lists={"moodle": FeedList(cases=(row,))})
+    school.decide("conflict", "follow")
+    assert school.value("M-001") == "2"
+
+
+@pytest.mark.parametrize("page", ["classes", "journal"])
+def test_a_thief_of_the_feeds_key_breaks_no_page_of_the_office(school: School, page: str) -> None:
+    with at_work(school.clerk) as session:
+        kinds = session.record_schema.kinds
+    cases = tuple(
+        FeedCase(reason="doubt", kind=name, fields={field_name: value}, written="?")
+        for name in ("subject_result", "contest_award")
+        for field_name in kinds[name].fields
+        for value in ("9999-99-99", 7)
+    )
+    school.forge(feed_lists={"moodle": FeedList(read_ms=2**61, tried_ms=2**62, cases=cases)})
+    with unlocked_office(school.clerk.home) as office:
+        assert "The school's journal" in html.unescape(office.get(page))
 
 
 def _typed(fact: dict[str, Any]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import json
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +21,7 @@ from pledger.dossier.sources import DirectorySource
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.settings import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
+from tests.support.clerks import MARK_FIELDS, NOTICE, ROSTER
 from tests.support.new_users import LAST_DAY, NewUser
 
 pytestmark = pytest.mark.slow
@@ -96,6 +98,24 @@ def test_a_colleague_is_admitted_once(founder: NewUser) -> None:
     assert "was used already" in founder.say("admit", code, *RIGHTS, code=4)
     assert founder.files() == before
     wait_for(lambda: head.ask("join")["is_admitted"], "the grant to be published")
+
+
+def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes) -> None:
+    founder = NewUser(tmp_path / "district")
+    founder.init("--school", "school-7", "--record-schema", "russia")
+    founder.serve(nodes)
+    feed, roster, marks = beside(founder, "feed"), tmp_path / "class.csv", tmp_path / "marks.jsonl"
+    made = feed.ask("join", invitation_of(founder), "--school", "school-7")
+    rights = ("--role", "feed", "--kinds", "subject_result", "--until", LAST_DAY, "--yes")
+    assert "has one key so far" in founder.say("admit", made["check_code"], *rights)
+    wait_for(lambda: feed.ask("join")["is_admitted"], "the grant to be published")
+    roster.write_text(ROSTER, encoding="utf-8")
+    founder.say("import", roster, "--yes", *NOTICE)
+    office = founder.ask("staff", "colleagues", "--add", made["key"], "--folder", tmp_path)["key"]
+    feed.say("staff", "colleagues", "--add", office, "--name", "Office", "--folder", tmp_path)
+    fields = dict(pair.split("=") for pair in MARK_FIELDS)
+    marks.write_text(json.dumps({"pupil": "7a-01", "kind": "subject_result", "fields": fields}))
+    assert feed.ask("import", marks, "--source", "marks", "--unattended")["recorded"] == 1
 
 
 def test_a_revoked_key_does_not_come_back_by_its_request(founder: NewUser) -> None:
