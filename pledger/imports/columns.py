@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from itertools import pairwise
 
-from ledger.records.record_types import ACHIEVEMENTS
+from ledger.records.record_types import ACHIEVEMENTS, school_year
 from ledger.sentence import Sentence
 from pledger.drafts.names import loose
 from pledger.i18n import LANGUAGES, in_language
@@ -152,7 +152,10 @@ class ColumnFinder:
         if kind == MARKS:
             self._choose_marks(SUBJECT in facts or bool(self._having(SUBJECT)))
         else:
+            self._refuse_second_sources()
             self._ask_about_similar(kind, facts)
+        if kind == CLASS_LIST:
+            self._ask_about_arrival()
         self._choose_filters(kind)
         for column in self._open():
             column.leave_out(
@@ -252,7 +255,7 @@ class ColumnFinder:
         if called not in ("title", "category", "place") and not self._subject_of(column):
             if most(kind_named):
                 return "kind"
-            if most(_is_bare_result):
+            if most(is_bare_result):
                 return "bare_result"
         if most(lambda text: len(words.terms_in(text)) == 1 and not words.unknown_in(plain(text))):
             return called if called == "result_type" or most(mark_of) else "term"
@@ -290,10 +293,55 @@ class ColumnFinder:
             if name == "result":  # bare numbers may be points, places or marks
                 numbers = [column for column in found if self._contents[column.place] == name]
                 found = [column for column in found if column not in numbers or _has_words(column)]
+                if self._choose_among_results():
+                    continue
             if found and not self._having(name):
                 found[0].take(name)
         for column in self._containing("result"):
             self._contents[column.place] = ""
+
+    def _choose_among_results(self) -> bool:
+        """Take the results below the names of subjects, or else ask if the first column with results may be
+        the wrong one. Return whether that settles the results."""
+        found = [
+            column
+            for column in self._open()
+            if _has_words(column)
+            and not self._why_unread(column)
+            and all(is_bare_result(text) or look_of_mark(text) == "none" for text in column.texts)
+        ]
+        is_by_subject = all(map(self._subject_of, self._having("result")))
+        for column in (*self._having("result"), *found):
+            if (subject := self._subject_of(column)) not in ("", NOTHING) and is_by_subject:
+                column.take("result")
+                column.facts.update(category=subject)
+        if taken := self._having("result"):
+            for column in found:
+                if column.is_open and taken[0].facts and not self._subject_of(column):
+                    column.wait()
+                    self._dialogue.ask(SUBJECT, plain(column.title), column.title)
+            return True
+        is_doubtful = len(found) > 1 and not field_called(found[0].title)
+        for column in found if is_doubtful else ():
+            self._ask(column, ["result"])
+        return is_doubtful
+
+    def _refuse_second_sources(self) -> None:
+        """Refuse an answer that gives a field a second column: nothing would be read from one of them."""
+        for column in self._columns:
+            same = self._having(column.meaning) if column.meaning not in ("", ROWS, *NAME_FIELDS) else []
+            if column in same[1:] and self._said(column) and not all(other.facts for other in same):
+                why = Sentence("another column has this field: import the file once for each of them")
+                self._dialogue.refuse("column", [self._grid.about_column(column.place)], why)
+
+    def _ask_about_arrival(self) -> None:
+        """Ask about columns with days after this year's September, on which a child may have come."""
+        october = f"{school_year(self._school.today)[:4]}-10-01"
+        for column in () if self._having("date") else self._open():
+            days = [day for text in column.texts for day in words.days_in(text)]
+            is_late = any(october <= day <= str(self._school.today) for day in days)
+            if is_late and "date" in words.fields_in(column.title) and not self._why_unread(column):
+                self._ask(column, ["date"])
 
     def _ask_about_similar(self, kind: str, facts: Collection[str]) -> None:
         """Ask about columns whose cells or words suggest a field that the records need and lack."""
@@ -319,7 +367,8 @@ class ColumnFinder:
         for column in sorting:
             is_role = any(field_called(text) == "name" for text in column.texts) and len(column.texts) > 1
             is_status = "status" in words.fields_in(column.title) and (kind == MARKS or len(column.texts) > 1)
-            if is_status or (is_role and kind == CLASS_LIST):
+            is_sort = column.texts.total() == len(self._lines.rows) and _has_unclear_sorts(column)
+            if is_status or (is_sort and kind == MARKS) or (is_role and kind == CLASS_LIST):
                 column.take(ROWS)
         if kind == MARKS and self._having(VALUE):
             key = [column for column in self._columns if column.meaning not in ("", VALUE)]
@@ -343,10 +392,17 @@ class ColumnFinder:
     def _own_header(self, column: Column) -> str:
         """Return the header without the name of a teacher. "English Language" only looks like a name."""
         subjects = self._school.subjects
-        lines = (re.sub(r"\((\S+ (?:\w\. ?){1,2})\)", "", line) for line in column.header)
+        header = column.header[:-1] if self._numeral_of(column) else column.header
+        lines = (re.sub(r"\((\S+ (?:\w\. ?){1,2})\)", "", line) for line in header)
         return " / ".join(
             line for line in lines if not (is_name(line) and "." in line) or subjects.find(line)
         )
+
+    def _numeral_of(self, column: Column) -> str:
+        """Return a Roman numeral that stands alone below a subject: a quarter, a trimester or a half-year."""
+        *above, last = column.header or [""]
+        is_numeral = last in ("I", "II", "III", "IV") and not _terms_of(column)
+        return last if is_numeral and self._school.subjects.find(" / ".join(above)) else ""
 
     def _subject_of(self, column: Column) -> str:
         said = self._dialogue.answer(SUBJECT, self._grid.about_column(column.place))
@@ -409,7 +465,11 @@ class ColumnFinder:
         if answer:
             _leave_out(found, LEFT_OUT)
             return
-        clear = [column for column in found if self._is_clear(column)]
+        for column in found:
+            if "term" not in column.facts and (numeral := self._numeral_of(column)):
+                column.wait()
+                self._dialogue.ask("term", plain(numeral), numeral)
+        clear = [column for column in found if self._is_clear(column) and column.is_open]
         by_subject = any(SUBJECT in column.facts for column in (*chosen, *found))
         is_bulk = self._dialogue.answer("column", *self._grid.about)
         if len(found) - len(clear) > _ASKED_MAX and not (by_subject or chosen or is_bulk):
@@ -451,7 +511,12 @@ class ColumnFinder:
 
     def _header_facts(self, column: Column) -> dict[str, str]:
         years = words.years_in(column.title)
-        found = {SUBJECT: {self._subject_of(column)}, "term": _terms_of(column), "school_year": years}
+        terms = _terms_of(column)
+        if numeral := self._numeral_of(column):
+            terms = frozenset(
+                [self._dialogue.answer("term", self._grid.about_column(column.place), plain(numeral))]
+            )
+        found = {SUBJECT: {self._subject_of(column)}, "term": terms, "school_year": years}
         return {
             name: value for name, values in found.items() if len(values) == 1 for value in values if value
         }
@@ -492,6 +557,13 @@ def _terms_of(column: Column) -> frozenset[str]:
     return frozenset[str]().union(*map(words.terms_in, (" ".join(column.header), *column.header)))
 
 
+def _has_unclear_sorts(column: Column) -> bool:
+    """Return whether a column calls some marks not final, and others by words that say nothing about that."""
+    others = [text for text in column.texts if not words.NOT_FINAL.search(text)]
+    is_unclear = any(not (words.MARK.search(text) or words.FINAL.search(text)) for text in others)
+    return is_unclear and len(others) < len(column.texts)
+
+
 def _has_words(column: Column) -> bool:
     return any(re.search(r"[^\W\d_]{3}", text) for text in column.texts)
 
@@ -505,7 +577,7 @@ def _has_marks(column: Column) -> bool:
     return 0 < 3 * looks["mark"] >= looks["mark"] + looks["text"]
 
 
-def _is_bare_result(text: str) -> bool:
+def is_bare_result(text: str) -> bool:
     """Return whether a text is a result and nothing else: ``Диплом II степени``, but no title of an award."""
     rest = words.BESIDE_RESULT.without(words.RESULT.without(plain(text)))
     return bool(words.RESULT.search(text)) and not words.has_words(rest)

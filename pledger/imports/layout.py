@@ -42,7 +42,7 @@ class Column:
     is_asked: bool = False
     why: str = ""
     facts: dict[str, str] = dataclasses.field(default_factory=dict)
-    """For a column of marks: subject, term and other fields of all its marks."""
+    """For a column of marks or results: subject, term and other fields of all its records."""
 
     @property
     def title(self) -> str:

@@ -18,7 +18,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault
 from pledger.drafts.rows import NO_FAULTS, Row
 from pledger.imports import words
-from pledger.imports.columns import kind_named
+from pledger.imports.columns import is_bare_result, kind_named
 from pledger.imports.layout import LEFT_OUT, STRUCK, Column, Layout
 from pledger.imports.marks import Scales, look_of_mark, mark_of
 from pledger.imports.pupils import Mention, PupilChooser
@@ -133,6 +133,8 @@ class RecordMaker:
         self._scales = Scales(school.kinds[MARKS])
         self._columns = {column.meaning: layout.having(column.meaning) for column in layout.columns}
         self._marks = layout.having(VALUE)
+        self._results = [column for column in layout.having("result") if column.facts]
+        """Columns with the results in one subject each. As with marks, each cell gives a record."""
         self._answered = {about for _, about in dialogue.answers}
         self._parsed: dict[tuple[str, str, int], str] = {}
         self._mark_fields: dict[tuple[object, ...], dict[str, str]] = {}
@@ -274,7 +276,7 @@ class RecordMaker:
             if self._kind.name != MARKS:
                 return
         why = ""
-        marks: list[Column | None] = [mark for mark in self._marks if mark.place in cells]
+        marks: list[Column | None] = [mark for mark in self._marks or self._results if mark.place in cells]
         for mark in marks or [None]:
             try:
                 table.records.setdefault(row, []).append(self._record_of(row, mark))
@@ -291,20 +293,24 @@ class RecordMaker:
     def _record_of(self, row: int, mark: Column | None) -> Row:
         if self._kind.name == MARKS and mark is None:
             raise _LeftOut(_NO_MARK)
+        if self._results and (mark is None or _DASHES.fullmatch(self._grid.text(row, mark.place))):
+            raise _LeftOut(Sentence("empty"))
         shown = [column for name in ("result", "title", *DAYS) for column in self._columns.get(name, ())]
         place = mark.place if mark else shown[0].place if shown else self._name_place
         if faults := dict(self._faults(row, mark)):
             texts = {
-                name: self._grid.text(row, mark.place) if name == VALUE and mark else self._cell(row, name)
+                name: self._grid.text(row, mark.place)
+                if mark and name == mark.meaning
+                else self._cell(row, name)
                 for name in faults
             }
             return self._record(row, place, texts, faults)
         if self._kind.name == CLASS_LIST:
             return self._record(row, place, self._enrolment(row))
-        if mark is not None:
+        if mark is not None and self._marks:
             fields = self._mark(row, mark)
         else:
-            result = self._cell(row, "result")
+            result = self._grid.text(row, mark.place) if mark else self._cell(row, "result")
             if not _DASHES.fullmatch(result) and (
                 look_of_mark(result) == "none" or words.GONE.search(result)
             ):
@@ -315,7 +321,7 @@ class RecordMaker:
                 )
                 self._is_confirmed(ROWS, abouts, result, Sentence("{text}: not taken", result))
             fields = self._fields(
-                row, None, [name for name in self._kind.fields if name not in ("org_id", *DAYS)]
+                row, mark, [name for name in self._kind.fields if name not in ("org_id", *DAYS)]
             )
         if self._kind.name == ATTENDANCE:
             days = self._days(row, fields["days_possible"])
@@ -339,7 +345,8 @@ class RecordMaker:
         grid = self._grid
         for column in self._layout.columns:
             text = grid.seen[row].get(column.place)
-            if not text or column.meaning in ("", ROWS) or (column.meaning == VALUE and column is not mark):
+            is_other = mark and column.meaning == mark.meaning and column is not mark
+            if not text or column.meaning in ("", ROWS) or is_other:
                 continue
             oddity = grid.oddity(row, column.place)
             if oddity == "struck" and not self._dialogue.answer("line", grid.about_row(row)):
@@ -462,12 +469,21 @@ class RecordMaker:
             except _Waiting:
                 is_waiting = True
                 continue
-            if not fields[name] and name in self._kind.required:
+            if not fields[name] and name == "result" and self._has_result_above(row):
+                section = self._layout.sections[row]
+                self._dialogue.ask(name, section.about, section.title)
+                is_waiting = True
+            elif not fields[name] and name in self._kind.required:
                 self._ask_for(name, row, column)
                 is_waiting = True
         if is_waiting:
             raise _Waiting
         return {name: text for name, text in fields.items() if text}
+
+    def _has_result_above(self, row: int) -> bool:
+        """Return whether a row stands below a heading such as ``Призёры``, which nobody has explained."""
+        is_answered = self._own_answer("result", row, None) or self._stated("result", row)
+        return not is_answered and is_bare_result(self._layout.sections[row].title)
 
     def _value(self, name: str, row: int, column: Column | None) -> str:
         """Return the value of a field from its nearest source, or ""."""
@@ -497,7 +513,7 @@ class RecordMaker:
     def _source(self, name: str, mark: Column | None) -> Column | None:
         """Return the column of a field. Of several, it is the nearest one to the left of the marks."""
         found = self._columns.get(name, ())
-        left = [column for column in found if mark and column.place < mark.place]
+        left = [column for column in found if mark and column.place <= mark.place]
         return left[-1] if left else found[0] if found else None
 
     def _cell(self, row: int, meaning: str) -> str:
@@ -524,7 +540,8 @@ class RecordMaker:
         if name == "date" and (slashed := words.SLASHED_DAY.fullmatch(text)):
             others = [match for other in column.texts if (match := words.SLASHED_DAY.fullmatch(other))]
             days_at = [at for at in (1, 2) if any(int(other[at]) > 12 for other in others)]
-            if len(days_at) == 1:  # another cell shows which number is the day
+            is_mixed = days_at == [2] and any("." in other for other in column.texts)
+            if len(days_at) == 1 and not is_mixed:  # another cell shows which number is the day
                 text = f"{slashed[days_at[0]]}.{slashed[3 - days_at[0]]}.{slashed[3]}"
         value = parse_cell(name, text, self._kind, self._school)
         return value or (

@@ -16,7 +16,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import loose
 from pledger.imports import words
 from pledger.imports.grid import Grid
-from pledger.imports.layout import Fact, Lines, Section
+from pledger.imports.layout import BY_ANSWER, Fact, Lines, Section
 from pledger.imports.questions import SUBJECT, Dialogue, SchoolData
 from pledger.imports.words import field_called, plain
 
@@ -102,10 +102,8 @@ def read_titles(
     grid: Grid, lines: Lines, school: SchoolData, dialogue: Dialogue
 ) -> tuple[dict[str, Fact], dict[int, Section]]:
     """Return the facts that the file states for a whole table, and the section of each pupil's row."""
-    facts = dict[str, Fact]()
-    if grid.sheet.name:
-        stated = facts_in([grid.sheet.name], school)
-        facts = {name: Fact(value, Sentence("name of the sheet")) for name, value in stated.items()}
+    on_tab = facts_in([grid.sheet.name], school) if grid.sheet.name else {}
+    facts = {name: Fact(value, Sentence("name of the sheet")) for name, value in on_tab.items()}
     has_own = any(_may_be_subject(grid, row, school) for row in lines.titles if grid.titles)
     for title in grid.titles:
         stated = facts_in(title.split(" | "), school)
@@ -115,6 +113,9 @@ def read_titles(
         facts |= {name: Fact(stated[name], Sentence("title")) for name in names}
     gaps = _gaps(grid, lines, school)
     stated_in = {start: _facts_of(grid, titles, school, dialogue) for start, titles in gaps.items()}
+    for in_titles in stated_in.values() if len(gaps) == 1 else ():
+        for name in _contradicted(on_tab, in_titles):
+            del facts[name], in_titles[name]
     varying = set[str]().union(*list(stated_in.values())[1:])
     top = {tuple(grid.texts(row)) for row in next(iter(gaps.values()), ())}
     by_start = dict[int, dict[str, Fact]]()
@@ -141,6 +142,15 @@ def read_titles(
             )
         sections[row] = section
     return common, sections
+
+
+def _contradicted(on_tab: Mapping[str, str], in_titles: Mapping[str, Fact]) -> list[str]:
+    """Return the facts in which the name of a sheet and its titles differ, as they do in a copied sheet."""
+    return [
+        name
+        for name in on_tab.keys() & in_titles.keys() & {"term", "school_year", SUBJECT}
+        if in_titles[name].source != BY_ANSWER and in_titles[name].value != on_tab[name]
+    ]
 
 
 def _gaps(grid: Grid, lines: Lines, school: SchoolData) -> dict[int, list[int]]:
@@ -170,13 +180,13 @@ def _facts_of(grid: Grid, titles: Sequence[int], school: SchoolData, dialogue: D
             if is_unseen
             else [text for text in grid.texts(row) if not re.fullmatch(r"\d+(?:[.,]\d+)?", text)]
         )
-        stated: Mapping[str, str] = facts_in(texts, school) | {
-            name: dialogue.answer(name, about)
+        source = Sentence("row {row}", grid.row_name(row))
+        facts |= {name: Fact(value, source) for name, value in facts_in(texts, school).items()}
+        facts |= {
+            name: Fact(dialogue.answer(name, about), BY_ANSWER)
             for name, about in dialogue.answers
             if about == grid.about_row(row) and name not in ("line", "pupil")
         }
-        source = Sentence("row {row}", grid.row_name(row))
-        facts |= {name: Fact(value, source) for name, value in stated.items()}
     return facts
 
 

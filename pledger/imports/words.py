@@ -240,17 +240,20 @@ PERSONAL = WordList(
     dni, fecha de nacimiento, primer tutor, segundo tutor"""
 )
 """Words in headers of personal data that must not be read."""
+_EXAM = "экз, экзамен*, exam*"
+EXAM = WordList(_EXAM)
+"""Words in a title that say that the marks may be those of an examination."""
 NO_FINAL = WordList(
-    """ср, средн*, средневзвешенн*, взв, прогноз*, комментар*, замечани*, примечани*, прим, пропуск*,
-    пропущен*, посещаемост*, опоздани*, болезн*, задани*, домашн*, дз, контрольн*, самостоятельн*, тест*, экз,
-    экзамен*, процент*, максимум, вес, качеств*, успеваемость, рейтинг, прививк*, питани*, поведени*,
-    предыдущ*, вариант, балл за, дней, уваж, уважительн*, неуваж, без причин*, дни, количество, кол во, число,
-    пятерок, четверок, троек, двоек, на 5, на 4, на 3, сор, со р, соч, со ч, место, предварительн*,
-    промежуточн*, пробн*, срез*, диагностик*, впр, average, avg, mean, attendance, effort, eff, att, attitude,
-    current, interim, progress, target, predicted, comment*, remark*, absent, absence*, assignment*, quiz,
-    quizzes, exam*, unposted, points, weight, read only, previous, prior, days, denominator, obtainable,
-    maximum, rank, place, platz, mock, expected, gpa, ects, credit*, min, max, median, gemiddelde, sr,
-    appreciation*, note de vie, com, bemerkung*"""
+    f"""{_EXAM}, ср, средн*, средневзвешенн*, взв, прогноз*, комментар*, замечани*, примечани*, прим,
+    пропуск*, пропущен*, посещаемост*, опоздани*, болезн*, задани*, домашн*, дз, контрольн*, самостоятельн*,
+    тест*, процент*, максимум, вес, качеств*, успеваемость, рейтинг, прививк*, питани*, поведени*, предыдущ*,
+    вариант, балл за, дней, уваж, уважительн*, неуваж, без причин*, дни, количество, кол во, число, пятерок,
+    четверок, троек, двоек, на 5, на 4, на 3, сор, со р, соч, со ч, место, предварительн*, промежуточн*,
+    пробн*, срез*, диагностик*, впр, average, avg, mean, attendance, effort, eff, att, attitude, current,
+    interim, progress, target, predicted, comment*, remark*, absent, absence*, assignment*, quiz, quizzes,
+    unposted, points, weight, read only, previous, prior, days, denominator, obtainable, maximum, rank, place,
+    platz, mock, expected, gpa, ects, credit*, min, max, median, gemiddelde, sr, appreciation*, note de vie,
+    com, bemerkung*"""
 )
 """Words in headers of columns whose numbers can look like marks but are not final marks."""
 FINAL = WordList(
