@@ -259,7 +259,7 @@ class ColumnFinder:
                 return "bare_result"
         if most(lambda text: len(words.terms_in(text)) == 1 and not words.unknown_in(plain(text))):
             return called if called == "result_type" or most(mark_of) else "term"
-        if called == "term" and (len(column.texts) > _STATES_MAX or words.terms_in(column.title)):
+        if called == "term" and (len(column.texts) > _STATES_MAX or _terms_of(column)):
             return ""
         if most(words.days_in) and called in ("term", "school_year", "hours"):
             return "last_day"
@@ -315,6 +315,11 @@ class ColumnFinder:
             if (subject := self._subject_of(column)) not in ("", NOTHING) and is_by_subject:
                 column.take("result")
                 column.facts.update(category=subject)
+        has_plain = any(map(self._containing, _SOURCES["result"]))
+        for column in self._scored() if is_by_subject and not has_plain else ():  # points, places or marks
+            if column.is_open and self._subject_of(column) not in ("", NOTHING):
+                self._ask(column, ["result"])
+                column.facts.update({"category": self._subject_of(column)} if column.meaning else {})
         if taken := self._having("result"):
             for column in found:
                 if column.is_open and taken[0].facts and not self._subject_of(column):
@@ -399,10 +404,18 @@ class ColumnFinder:
         )
 
     def _numeral_of(self, column: Column) -> str:
-        """Return a Roman numeral that stands alone below a subject: a quarter, a trimester or a half-year."""
+        """Return a numeral that is the whole header, or stands below a subject, and may be that of a term.
+
+        Tasks have numbers too. So digits count only beside the year's marks, and if they end before 5.
+        """
         *above, last = column.header or [""]
-        is_numeral = last in ("I", "II", "III", "IV") and not _terms_of(column)
-        return last if is_numeral and self._school.subjects.find(" / ".join(above)) else ""
+        is_numeral = last in ("I", "II", "III", "IV")
+        if last in ("1", "2", "3", "4"):
+            others = [other.header[-1] for other in self._columns if other.header]
+            is_numeral = "5" not in others and any("year" in words.terms_in(other) for other in others)
+        if not is_numeral or _terms_of(column):
+            return ""
+        return last if not above or self._school.subjects.find(" / ".join(above)) else ""
 
     def _subject_of(self, column: Column) -> str:
         said = self._dialogue.answer(SUBJECT, self._grid.about_column(column.place))
@@ -412,7 +425,9 @@ class ColumnFinder:
         """Return whether every word in the header of a column of marks is known."""
         header = self._own_header(column)
         is_known = bool(header) and not words.has_words(words.unknown_in(plain(header)))
-        return bool(self._subject_of(column)) or (is_known and words.has_words(header))
+        return bool(self._subject_of(column) or self._numeral_of(column)) or (
+            is_known and words.has_words(header)
+        )
 
     def _scored(self) -> list[Column]:
         """Return the columns without a known content whose cells look like marks."""

@@ -488,7 +488,8 @@ class RecordMaker:
     def _value(self, name: str, row: int, column: Column | None) -> str:
         """Return the value of a field from its nearest source, or ""."""
         value = self._own_answer(name, row, column)
-        source = self._source(name, column)
+        has_own_term = name == "term" and column and name in column.facts  # a year's mark in a quarter's row
+        source = None if has_own_term else self._source(name, column)
         if not value and source and (text := self._grid.text(row, source.place)):
             value = self._meaning(name, text, source)
         value = value or (column and column.facts.get(name)) or self._stated(name, row)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import datetime
 from dataclasses import replace
 
+import pytest
+
 from pledger.imports.questions import Answers, Key
 from pledger.imports.reader import read_sheets
 from pledger.imports.reading import Reading
@@ -103,3 +105,22 @@ def test_a_day_in_december_below_an_unknown_header_may_be_the_day_of_enrolment()
     text = "ФИО;Класс;Дата прибытия\nНовикова Ольга;7а;14.12.2026\n"
     assert asked(read(text)) == [("column", "1!C")]
     assert asked(read(text, {("column", "1!C"): "date"})) == [("entry_type", "")]
+
+
+@pytest.mark.parametrize("header", ["ФИО;I;II;Год", "ФИО;1;2;Год", "ФИО;Полугодие;;Год\n;1;2;"])
+def test_numbered_terms_beside_the_year_are_no_single_tasks(header: str) -> None:
+    text = f"Алгебра, 2026/2027\n{header}\n{ONE};5;4;4\n{TWO};2;3;3\n"
+    answers = dict(zip(asked(read(text, FACTS)), ("h1", "h2"), strict=False))
+    assert values(read(text, FACTS, answers), "term") == 2 * ["h1", "h2", "year"]
+
+
+def test_a_mark_of_the_year_in_the_row_of_a_quarter_stays_that_of_the_year() -> None:
+    text = f"Алгебра, 2026/2027\nФИО;Четверть;Отметка;Год\n{ONE};4;5;4\n"
+    answers = {("column", "1!C"): "value", ("column", "1!D"): "value"}
+    assert values(read(text, FACTS, answers), "term") == ["q4", "year"]
+
+
+def test_numbers_below_subjects_may_be_the_results_of_awards() -> None:
+    text = f"{OLYMPIAD}\nФИО;Физика;Химия\n{ONE};1;2\n"
+    assert asked(read(text, AWARD)) == [("column", "1!B"), ("column", "1!C")]
+    assert values(read(text, AWARD, {("column", ""): "result"}), "category") == ["Физика", "Химия"]
