@@ -92,7 +92,7 @@ def join(
     from cli.terminal import join_dialog
     from cli.terminal.new_agency import AgencyOptions
 
-    admission = join_dialog.Admission(
+    admission = join_dialog.JoinOptions(
         is_waiting=output.is_attended() if wait is None else wait,
         root_key_file=typed.pop("root_key_file"),
         recovery_code=typed.pop("recovery_code"),

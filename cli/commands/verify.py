@@ -19,7 +19,7 @@ from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_fil
 from cli.terminal.fork_verdict import verify_evidence
 from cli.terminal.options import ADDRESS, EXISTING_FILE, command, home_option
 from cli.terminal.saved_verdict import verify_saved
-from cli.terminal.trust import Trust, await_own_entries, named_trust, own_trust
+from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
 from ledger.forks.evidence import is_evidence
 from ledger.records.credential import is_award
@@ -116,7 +116,7 @@ def verify(
 
 
 def _verify_single(
-    target: str, data: bytes, other: Path | None, trust: Trust, keys: str | None, level: Level
+    target: str, data: bytes, other: Path | None, trust: TrustAnchor, keys: str | None, level: Level
 ) -> None:
     """Verify the content of one file with the ledger's keys at ``keys``, and print the verdict."""
     if keys is None:
@@ -146,7 +146,7 @@ def _show_file(target: str, what: str, *notes: str) -> None:
     output.show(value, f"{verdict}: {target}", translated(what), *notes)
 
 
-def _show_verdict(target: str, report: Report, trust: Trust, notes: Sequence[str] = ()) -> None:
+def _show_verdict(target: str, report: Report, trust: TrustAnchor, notes: Sequence[str] = ()) -> None:
     """Print a report with its limits, and end the program with the exit code for its verdict."""
     report = trust.applied_to(report)
     _show_report(target, report.value(), [*notes, *trust.limits(report.founders)])

@@ -16,7 +16,7 @@ from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.workspace.colleagues import read_colleagues
 from pledger.workspace.feed import FeedRun, run_feed
-from pledger.workspace.feed_source import Source
+from pledger.workspace.feed_source import FeedSource
 from pledger.workspace.session import Session
 
 _SOURCE_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
@@ -32,7 +32,7 @@ _FOR_PEOPLE = (
 )
 
 
-def take_source(options: ImportOptions, name: str) -> Source:
+def take_source(options: ImportOptions, name: str) -> FeedSource:
     """Read the source that the options name. The caller has not locked the workspace yet: a pipe may be
     slow."""
     if not _SOURCE_NAME.fullmatch(name):
@@ -47,10 +47,10 @@ def take_source(options: ImportOptions, name: str) -> Source:
     except StoreError as error:
         output.remark(str(error))
         data = b""  # so that the office learns of it, as of an empty source
-    return Source(name=name, data=data, reading=reading, encoding=options.encoding or "")
+    return FeedSource(name=name, data=data, reading=reading, encoding=options.encoding or "")
 
 
-def run_and_report(session: Session, source: Source, confirmed: int | None, *, dry_run: bool) -> None:
+def run_and_report(session: Session, source: FeedSource, confirmed: int | None, *, dry_run: bool) -> None:
     """Run the feed, print what has happened, and end the command."""
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]

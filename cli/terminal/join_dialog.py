@@ -44,7 +44,7 @@ LOOK_S = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Admission:
+class JoinOptions:
     """The options that say how an agency waits for the votes, and accepts the roster."""
 
     is_waiting: bool
@@ -53,7 +53,7 @@ class Admission:
     yes: bool
 
 
-def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admission: Admission) -> None:
+def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admission: JoinOptions) -> None:
     """Make an agency, unless an earlier call has made it; ask to be admitted; then open its log."""
     directory = options.directory
     if setup.is_begun(directory):
@@ -137,7 +137,7 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
 
 
 def _accept(
-    config: Config, ledger: InvitedLedger, admission: Admission, unlock: Callable[[], RootKey]
+    config: Config, ledger: InvitedLedger, admission: JoinOptions, unlock: Callable[[], RootKey]
 ) -> None:
     """Show what the agencies have voted for, have it confirmed, and open the agency's log."""
     newest = ledger.rosters[-1]

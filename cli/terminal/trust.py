@@ -38,7 +38,7 @@ may choose minutes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trust:
+class TrustAnchor:
     """What the user believes before anything is read."""
 
     ledger_id: bytes
@@ -80,15 +80,15 @@ class Trust:
             )
 
 
-def named_trust(text: str) -> Trust:
+def named_trust(text: str) -> TrustAnchor:
     """Return the starting point that a user has typed: a ledger id in hex, or an invitation."""
     if not is_invitation(text):
-        return Trust(ledger_id=HEX32.convert(text, None, None))
+        return TrustAnchor(ledger_id=HEX32.convert(text, None, None))
     invitation = parse_invitation(text)
-    return Trust(ledger_id=invitation.ledger_id, invitation=invitation)
+    return TrustAnchor(ledger_id=invitation.ledger_id, invitation=invitation)
 
 
-def own_trust(home: Path) -> Trust:
+def own_trust(home: Path) -> TrustAnchor:
     """Return the ledger of the workspace ``home``, or else of this machine's agency; raise `Usage`
     without."""
     from pledger.workspace.settings import open_workspace  # an auditor needs no database
@@ -107,8 +107,8 @@ def own_trust(home: Path) -> Trust:
     )
 
 
-def _own(folder: Path, url: str, rosters: Sequence[Roster]) -> Trust:
-    return Trust(ledger_id=rosters[0].hash, invitation=invitation_to(url, rosters), own_folder=folder)
+def _own(folder: Path, url: str, rosters: Sequence[Roster]) -> TrustAnchor:
+    return TrustAnchor(ledger_id=rosters[0].hash, invitation=invitation_to(url, rosters), own_folder=folder)
 
 
 def await_own_entries(home: Path) -> list[str]:

@@ -37,7 +37,7 @@ _BLOCK_BYTES = 1 << 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Member:
+class BackupMember:
     """A file in a backup. Its content can be read until the next member is asked for."""
 
     name: str
@@ -74,20 +74,22 @@ def pack(files: Mapping[str, Path], target: Path, wrapping: WrappingKeys, now_s:
 
 
 @contextlib.contextmanager
-def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[Member]]:
+def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupMember]]:
     """Yield the members of a backup, read from the disk. After the last member the backup is known to be
     whole.
 
     Raise `VerificationError` if the file is damaged or cut short, and the errors of `_DecryptingReader`.
     """
 
-    def members() -> Iterator[Member]:
+    def members() -> Iterator[BackupMember]:
         """Yield each member, and check the end of the stream."""
         for member in tar:
             content = tar.extractfile(member) if member.isfile() else None
             if content is None:
                 raise Malformed("a backup has no file {name}: made by a newer pledger?", member.name)
-            yield Member(name=member.name, size_bytes=member.size, made_s=int(member.mtime), content=content)
+            yield BackupMember(
+                name=member.name, size_bytes=member.size, made_s=int(member.mtime), content=content
+            )
         opened.check_end()
 
     with disk_errors(file), file.open("rb") as stream:

@@ -82,7 +82,7 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Server:
+class ServerPlan:
     """The places of an agency's node on a server."""
 
     root: Path
@@ -115,7 +115,7 @@ def web_configuration(web_server: str, url: str, listen: str) -> str:
     )
 
 
-def plan_install(server: Server, ask_passphrase: Callable[[], str]) -> list[Step]:
+def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[Step]:
     """Return the steps that a server still needs, and change nothing.
 
     ``ask_passphrase`` is called only if there is no passphrase file. Raise `Usage` if the steps cannot work.
@@ -175,7 +175,7 @@ def units(program: Path) -> dict[str, str]:
     }
 
 
-def _unit_steps(server: Server, program: Path) -> Iterator[Step]:
+def _unit_steps(server: ServerPlan, program: Path) -> Iterator[Step]:
     for name, text in units(program).items():
         yield from file_steps(server.root / UNITS / name, text)
 
@@ -193,7 +193,7 @@ def _link_steps(link: Path, target: Path) -> Iterator[Step]:
         yield Step(f"link {link} to {target}", make)
 
 
-def _user_steps(server: Server) -> Iterator[Step]:
+def _user_steps(server: ServerPlan) -> Iterator[Step]:
     """Yield the step that adds the service's user. Below another root folder, only root can do that."""
 
     def add() -> None:
@@ -210,7 +210,7 @@ def _user_steps(server: Server) -> Iterator[Step]:
         yield Step(f"add the user {USER}", add)
 
 
-def _user_ids(server: Server) -> tuple[int, int] | None:
+def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
     """Return the numbers of the service's user and its group; None if there is no such user."""
     path = server.root / "etc/passwd"
     with disk_errors(path):
@@ -219,7 +219,7 @@ def _user_ids(server: Server) -> tuple[int, int] | None:
     return next(((int(user[2]), int(user[3])) for user in users if user[0] == USER), None)
 
 
-def _folder_steps(server: Server) -> Iterator[Step]:
+def _folder_steps(server: ServerPlan) -> Iterator[Step]:
     """Yield the steps that make the node's folders, or give them to its user: a new disk belongs to root."""
 
     def make(path: Path, mode: int) -> None:
@@ -238,7 +238,7 @@ def _folder_steps(server: Server) -> Iterator[Step]:
             yield Step(f"give {path} to the user {USER}", partial(make, path, mode))
 
 
-def _passphrase_steps(server: Server, ask_passphrase: Callable[[], str]) -> Iterator[Step]:
+def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[Step]:
     """Yield the step that stores the passphrase. It has to open the node's keys, if there are any."""
     path, key_file = server.passphrase_file, server.directory / NODE_KEY_FILE
     if path.exists():

@@ -15,7 +15,7 @@ from pathlib import Path
 from ledger.errors import LedgerError
 from node.service.notes import SCRUB_FILE, ScrubNote, read_note, write_note
 from node.store.database import Damaged
-from node.store.scrub import Position, Scrub
+from node.store.scrub import Scrub, ScrubPosition
 from node.store.stores import Stores
 from pledger.base import jsonlog
 from pledger.protocol.environment import Environment
@@ -67,7 +67,7 @@ class Scrubbing:
                 database.forget_pages()  # or the cache would hide the damage on the disk
             self._scrub = Scrub(stores.database, stores.keys_database, stores.data_keys)
         try:
-            position = self._scrub.step(Position(note.table, ast.literal_eval(note.after)))
+            position = self._scrub.step(ScrubPosition(note.table, ast.literal_eval(note.after)))
             if position is None or position.table != note.table:
                 damage.pop(note.table, None)
         except Damaged as error:

@@ -54,7 +54,7 @@ _OF_A_WRONG_VALUE = (LedgerError, TypeError, ValueError, LookupError, OverflowEr
 
 
 @dataclass(frozen=True, slots=True)
-class Position:
+class ScrubPosition:
     """A table, and the last checked value in its first column; None at the start of the table."""
 
     table: str
@@ -84,15 +84,15 @@ class Scrub:
             "data_keys": self._check_data_keys,
         }
 
-    def first_from(self, table: str) -> Position | None:
+    def first_from(self, table: str) -> ScrubPosition | None:
         """Return the start of ``table``, or of the next table by name; None after the last table."""
-        return next((Position(name) for name in sorted(self._tables) if name >= table), None)
+        return next((ScrubPosition(name) for name in sorted(self._tables) if name >= table), None)
 
-    def after(self, table: str) -> Position | None:
+    def after(self, table: str) -> ScrubPosition | None:
         """Return the start of the table that follows ``table``; None after the last table."""
         return self.first_from(f"{table} ")
 
-    def step(self, position: Position) -> Position | None:
+    def step(self, position: ScrubPosition) -> ScrubPosition | None:
         """Check the next rows, and return where to go on; None at the end. Raise `Damaged` for damage.
 
         Other errors, such as a server that does not answer, stay a plain `StoreError`.
@@ -106,7 +106,7 @@ class Scrub:
                 self._checks[position.table](rows)
             elif "data_key" in columns:
                 self._decrypt_each(position.table, rows)
-        return self.after(position.table) if last is None else Position(position.table, last)
+        return self.after(position.table) if last is None else ScrubPosition(position.table, last)
 
     def check_all(self) -> None:
         """Check every row; raise `Damaged` for the first damage."""
@@ -117,12 +117,12 @@ class Scrub:
     def check_sample(self) -> None:
         """Check the first rows of each table; raise `Damaged` for the first damage."""
         for table in sorted(self._tables):
-            position: Position | None = Position(table)
+            position: ScrubPosition | None = ScrubPosition(table)
             for _ in range(SAMPLE_STEPS):
                 if position is not None and position.table == table:
                     position = self.step(position)
 
-    def _next_rows(self, position: Position) -> tuple[Rows, Any]:
+    def _next_rows(self, position: ScrubPosition) -> tuple[Rows, Any]:
         """Return the rows of a step, and their last value in the first column; None if no rows follow.
 
         The first column of every table has an index. Rows with the same value there are in the same step.

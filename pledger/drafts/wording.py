@@ -75,7 +75,7 @@ class _Word(NamedTuple):
     stem: str
 
 
-class PupilNames:
+class NameFinder:
     """The names in a class register, searchable by each of their words in any grammatical case."""
 
     def __init__(self, names: Iterable[str]) -> None:
@@ -117,7 +117,7 @@ class PupilNames:
         return word.stem in self._surnames and len(word.stem) >= _SURNAME_LETTERS_MIN
 
 
-def review_line(text: str, names: PupilNames) -> list[Finding]:
+def review_line(text: str, names: NameFinder) -> list[Finding]:
     """Return what is wrong or doubtful about a line: a refusal alone, or the questions, or nothing."""
     if name := names.full_name_in(text):
         message = Sentence(
@@ -141,7 +141,7 @@ def review_line(text: str, names: PupilNames) -> list[Finding]:
     return findings
 
 
-def review_fields(fields: Mapping[str, Any], names: PupilNames) -> list[Finding]:
+def review_fields(fields: Mapping[str, Any], names: NameFinder) -> list[Finding]:
     """Return the findings about all lines of a record, each with its field.
 
     Marks get no questions: every pupil of a class has Religious Studies, so the subject tells nothing.
@@ -149,7 +149,7 @@ def review_fields(fields: Mapping[str, Any], names: PupilNames) -> list[Finding]
     return list(_findings(fields, names))
 
 
-def _findings(fields: Mapping[str, Any], names: PupilNames) -> Iterator[Finding]:
+def _findings(fields: Mapping[str, Any], names: NameFinder) -> Iterator[Finding]:
     may_ask = is_achievement(fields)
     for name in LINES if may_ask else _LINES_OF_MARKS:
         if isinstance(text := fields.get(name), str):

@@ -50,7 +50,7 @@ _FOREIGN_PARTS = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outcome:
+class ReadResult:
     """The answer of the child process. Its sentences are packed (`ledger.sentence.pack`)."""
 
     sheets: list[Sheet] = field(default_factory=list)
@@ -67,21 +67,23 @@ def is_workbook(data: bytes) -> bool:
 
 
 def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
-    """Return the `Outcome` of reading a file, as JSON. ``file`` is its name in messages."""
+    """Return the `ReadResult` of reading a file, as JSON. ``file`` is its name in messages."""
     try:
         sheets, remark = _read(data, file, encoding)
         sheets = [replace(sheet, name=clean(sheet.name)) for sheet in sheets]
         if sum(len(sheet.rows) * len(sheet.columns) for sheet in sheets) > CELLS_MAX:
             raise MemoryError
-        return msgspec.json.encode(Outcome(sheets=sheets, remark=pack(remark)))
+        return msgspec.json.encode(ReadResult(sheets=sheets, remark=pack(remark)))
     except ListMalformed as error:
         [problem] = error.problems
-        return msgspec.json.encode(Outcome(problem=pack(problem.text), row=problem.row, value=problem.value))
+        return msgspec.json.encode(
+            ReadResult(problem=pack(problem.text), row=problem.row, value=problem.value)
+        )
     except MemoryError:
         raise
     except Exception as error:  # libraries raise errors of any class for damaged input, even AssertionError
         text = Sentence("a damaged or protected file ({problem}): save it again as XLSX", repr(error)[:200])
-        return msgspec.json.encode(Outcome(problem=pack(text)))
+        return msgspec.json.encode(ReadResult(problem=pack(text)))
 
 
 def _read(data: bytes, file: str, encoding: str) -> tuple[list[Sheet], str]:
@@ -123,7 +125,7 @@ def _foreign_error(file: str, what: str) -> ListMalformed:
 
 
 def main() -> None:
-    """Read a file from standard input, and write its `Outcome`. Exit with an error if memory runs out.
+    """Read a file from standard input, and write its `ReadResult`. Exit with an error if memory runs out.
 
     The only argument is the limit of memory in bytes. The first line of the input is JSON with the file's
     name and encoding: other users could read arguments, and the name may be that of a child.

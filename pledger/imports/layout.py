@@ -21,7 +21,7 @@ HIDDEN = Sentence("hidden in the file")
 STRUCK = Sentence("struck out")
 
 
-class Fact(NamedTuple):
+class SheetFact(NamedTuple):
     """The value of a field for several records, and where it comes from, in words."""
 
     value: str
@@ -111,7 +111,7 @@ class Layout:
     grid: Grid
     lines: Lines
     columns: Sequence[Column]
-    facts: Mapping[str, Fact]
+    facts: Mapping[str, SheetFact]
     """Facts about all records of the table."""
     sections: Mapping[int, Section]
     """The section of each pupil's row."""

@@ -18,7 +18,7 @@ from ledger.sentence import Sentence, unpack
 from pledger.base.files import disk_errors
 from pledger.base.system import WITHOUT_WINDOW
 from pledger.errors import no_list
-from pledger.imports.formats import Outcome
+from pledger.imports.formats import ReadResult
 from pledger.imports.sheet import Sheet
 
 FILE_BYTES_MAX = 16 * 1024 * 1024
@@ -53,7 +53,7 @@ def read_sheets(data: bytes, file: str, encoding: str = "") -> FileSheets:
             "larger than {file_bytes_max} MiB: is it a list? Cut it into parts", FILE_BYTES_MAX // 2**20
         )
         raise no_list(file, text)
-    outcome = msgspec.json.decode(run_child(data, file, encoding), type=Outcome)
+    outcome = msgspec.json.decode(run_child(data, file, encoding), type=ReadResult)
     if outcome.problem:
         raise no_list(file, unpack(outcome.problem), row=outcome.row, value=outcome.value)
     sheets = [sheet for sheet in outcome.sheets if sheet.rows]

@@ -16,7 +16,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import loose
 from pledger.imports import words
 from pledger.imports.grid import Grid
-from pledger.imports.layout import BY_ANSWER, Fact, Lines, Section
+from pledger.imports.layout import BY_ANSWER, Lines, Section, SheetFact
 from pledger.imports.questions import SUBJECT, Dialogue, SchoolData
 from pledger.imports.words import field_called, plain
 
@@ -100,17 +100,17 @@ def _is_about_list(phrase: str) -> bool:
 
 def read_titles(
     grid: Grid, lines: Lines, school: SchoolData, dialogue: Dialogue
-) -> tuple[dict[str, Fact], dict[int, Section]]:
+) -> tuple[dict[str, SheetFact], dict[int, Section]]:
     """Return the facts that the file states for a whole table, and the section of each pupil's row."""
     on_tab = facts_in([grid.sheet.name], school) if grid.sheet.name else {}
-    facts = {name: Fact(value, Sentence("name of the sheet")) for name, value in on_tab.items()}
+    facts = {name: SheetFact(value, Sentence("name of the sheet")) for name, value in on_tab.items()}
     has_own = any(_may_be_subject(grid, row, school) for row in lines.titles if grid.titles)
     for title in grid.titles:
         stated = facts_in(title.split(" | "), school)
         names = (
             stated.keys() if grid.is_turned else stated.keys() & {*_SHARED, *(() if has_own else [SUBJECT])}
         )
-        facts |= {name: Fact(stated[name], Sentence("title")) for name in names}
+        facts |= {name: SheetFact(stated[name], Sentence("title")) for name in names}
     gaps = _gaps(grid, lines, school)
     stated_in = {start: _facts_of(grid, titles, school, dialogue) for start, titles in gaps.items()}
     for in_titles in stated_in.values() if len(gaps) == 1 else ():
@@ -118,7 +118,7 @@ def read_titles(
             del facts[name], in_titles[name]
     varying = set[str]().union(*list(stated_in.values())[1:])
     top = {tuple(grid.texts(row)) for row in next(iter(gaps.values()), ())}
-    by_start = dict[int, dict[str, Fact]]()
+    by_start = dict[int, dict[str, SheetFact]]()
     for start, titles in gaps.items():
         if by_start:
             is_new = any(
@@ -144,7 +144,7 @@ def read_titles(
     return common, sections
 
 
-def _contradicted(on_tab: Mapping[str, str], in_titles: Mapping[str, Fact]) -> list[str]:
+def _contradicted(on_tab: Mapping[str, str], in_titles: Mapping[str, SheetFact]) -> list[str]:
     """Return the facts in which the name of a sheet and its titles differ, as they do in a copied sheet."""
     return [
         name
@@ -170,9 +170,11 @@ def _gaps(grid: Grid, lines: Lines, school: SchoolData) -> dict[int, list[int]]:
     return gaps
 
 
-def _facts_of(grid: Grid, titles: Sequence[int], school: SchoolData, dialogue: Dialogue) -> dict[str, Fact]:
+def _facts_of(
+    grid: Grid, titles: Sequence[int], school: SchoolData, dialogue: Dialogue
+) -> dict[str, SheetFact]:
     """Return the facts that neighbouring titles state, or that a person has given for their rows."""
-    facts = dict[str, Fact]()
+    facts = dict[str, SheetFact]()
     for row in titles:
         is_unseen = row in grid.sheet.hidden_rows or "struck" in grid.sheet.oddities.get(row, {}).values()
         texts = (
@@ -181,9 +183,9 @@ def _facts_of(grid: Grid, titles: Sequence[int], school: SchoolData, dialogue: D
             else [text for text in grid.texts(row) if not re.fullmatch(r"\d+(?:[.,]\d+)?", text)]
         )
         source = Sentence("row {row}", grid.row_name(row))
-        facts |= {name: Fact(value, source) for name, value in facts_in(texts, school).items()}
+        facts |= {name: SheetFact(value, source) for name, value in facts_in(texts, school).items()}
         facts |= {
-            name: Fact(dialogue.answer(name, about), BY_ANSWER)
+            name: SheetFact(dialogue.answer(name, about), BY_ANSWER)
             for name, about in dialogue.answers
             if about == grid.about_row(row) and name not in ("line", "pupil")
         }

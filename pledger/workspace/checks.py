@@ -12,7 +12,7 @@ from typing import Any
 
 from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, Draft
-from pledger.drafts.wording import Finding, PupilNames, review_fields
+from pledger.drafts.wording import Finding, NameFinder, review_fields
 from pledger.errors import LINE_DOUBTS, CellProblem
 from pledger.workspace.school_lists import read_lists
 from pledger.workspace.session import Session
@@ -38,7 +38,7 @@ def line_reviewer(session: Session) -> Callable[[Mapping[str, Any]], list[Findin
 
     The function remembers its answers, because the rows of a list repeat the same few hundred texts.
     """
-    names = PupilNames(pupil.name for pupil in session.register.pupils.values())
+    names = NameFinder(pupil.name for pupil in session.register.pupils.values())
     lists = read_lists(session.store)
     findings = dict[tuple[Any, ...], list[Finding]]()
 

@@ -38,7 +38,7 @@ from pledger.workspace.corrections import (
     record_mends,
 )
 from pledger.workspace.feed_lists import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
-from pledger.workspace.feed_source import Source, SourceRows, read_source
+from pledger.workspace.feed_source import FeedSource, SourceRows, read_source
 from pledger.workspace.precheck import ListPlan, make_judged_plan, record_plan
 from pledger.workspace.sealed import SealedTable
 from pledger.workspace.session import Session
@@ -77,7 +77,7 @@ class FeedRun:
 
 
 def run_feed(
-    session: Session, source: Source, *, confirmed: int | None = None, dry_run: bool = False
+    session: Session, source: FeedSource, *, confirmed: int | None = None, dry_run: bool = False
 ) -> FeedRun:
     """Sign what is new or changed in a source, and send the rest to the colleagues as cases.
 

@@ -32,7 +32,7 @@ _NO_ROWS = Sentence("it has no rows with records")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Source:
+class FeedSource:
     """An export of the school's system."""
 
     name: str
@@ -57,7 +57,7 @@ class SourceRows:
     """The fate of each row of a table."""
 
 
-def read_source(session: Session, source: Source) -> SourceRows:
+def read_source(session: Session, source: FeedSource) -> SourceRows:
     """Return the rows of a source. Raises `UnreadableSource` if it is empty, or cannot be read as a whole."""
     try:
         rows = (
@@ -70,7 +70,7 @@ def read_source(session: Session, source: Source) -> SourceRows:
     return rows
 
 
-def _read_table(session: Session, source: Source, saved: SavedReading) -> SourceRows:
+def _read_table(session: Session, source: FeedSource, saved: SavedReading) -> SourceRows:
     sheets = read_sheets(source.data, source.name, source.encoding)
     school = school_of(session, read_import_memory(session.store))
     if headers_of(sheets, school) != saved.headers:
@@ -99,7 +99,7 @@ def _read_table(session: Session, source: Source, saved: SavedReading) -> Source
     )
 
 
-def _read_lines(session: Session, source: Source) -> SourceRows:
+def _read_lines(session: Session, source: FeedSource) -> SourceRows:
     if len(source.data) > FILE_BYTES_MAX:
         raise UnreadableSource(source.name, Sentence("it is larger than {size} MiB", FILE_BYTES_MAX // 2**20))
     lines = enumerate(source.data.splitlines(), start=1)

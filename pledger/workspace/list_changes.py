@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from ledger.records.line import line_key, line_problem
 from pledger.drafts.cells import clean
-from pledger.drafts.wording import PupilNames, review_line
+from pledger.drafts.wording import NameFinder, review_line
 from pledger.errors import Usage
 from pledger.workspace.school_lists import ListName, decide, read_decisions, read_lists
 from pledger.workspace.session import Session
@@ -58,7 +58,7 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
 def _checked(session: Session, name: ListName, typed: str) -> str:
     """Return a typed text; raise `Usage` unless a mark can have the text in the field ``name``."""
     text, part = clean(typed), session.record_schema.kinds["subject_result"].schema["properties"][name]
-    pupils = PupilNames(pupil.name for pupil in session.register.pupils.values())
+    pupils = NameFinder(pupil.name for pupil in session.register.pupils.values())
     refusals = (finding.message for finding in review_line(text, pupils) if finding.is_refusal)
     if why := line_problem(text, part["maxLength"]) or next(refusals, ""):
         raise Usage("«{text}»: {why}", text, why)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from pledger.drafts.wording import PupilNames, review_fields, review_line
+from pledger.drafts.wording import NameFinder, review_fields, review_line
 from tests.support.wordings import WORDINGS
 
-NAMES = PupilNames(
+NAMES = NameFinder(
     [
         "Сказкина Алёна Баюновна",
         "Небывалов Тихон",
