@@ -117,12 +117,8 @@ def _join_as_staff(
 ) -> None:
     """Make or reconnect the workspace, and ask for rights unless the log has granted its key."""
     is_new = not (home / KEY_FILE).exists()
-
-    @cache
-    def passphrase() -> str:
-        what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
-        return take_passphrase(passphrase_file, what, is_new=is_new)
-
+    what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
+    passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))
     if is_new:
         invitation = parse_invitation(typed)
         if school is None and issuer is None:

@@ -94,8 +94,13 @@ def test_where_there_is_no_terminal_nothing_is_coloured(folder: Path) -> None:
 
 # Questions.
 
-QUESTIONS = {"ask_passphrase": "--passphrase-file", "ask_yes": "--yes", "ask_choice": "--set"}
-"""Every function of ``cli/terminal/output`` that asks something, and the option that answers it
+QUESTIONS = {
+    "ask_passphrase": "--passphrase-file",
+    "ask_yes": "--yes",
+    "ask_choice": "--set",
+    "ask_line": "--school",
+}
+"""Every function of ``cli/terminal/output`` that asks something, and an option that answers it
 beforehand."""
 ASKING = {"prompt", "confirm", "getchar", "pause", "input", "getpass", "Prompt", "Confirm", "edit"}
 """What asks a person, in click, rich and Python."""
