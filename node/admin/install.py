@@ -60,6 +60,7 @@ server {{
     add_header Strict-Transport-Security max-age=31536000;
     client_max_body_size 12m;
     gzip on;
+    gzip_comp_level 6;
     access_log off;
     error_log /dev/null;
 

@@ -34,7 +34,7 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
     ):
         refused = copy.type(*words, code=4).stderr
         assert clerk.entries()[-1].entry_id.hex()[:16] in refused
-        assert all(words in refused for words in ("pledger office", "Colleagues", "staff key"))
+        assert all(words in refused for words in ("pledger office", "Colleagues", "pledger join"))
         assert copy.entries() == before
     exchange(clerk, copy)
     assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym

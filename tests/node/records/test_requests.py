@@ -156,7 +156,7 @@ def test_a_check_writes_nothing(local: LocalAgency) -> None:
 
 @pytest.mark.slow
 def test_a_check_of_the_full_4096_records_and_more_is_answered(local: LocalAgency) -> None:
-    asked = [mark("anna", f"s{number // 60}-{number % 60}", number=number) for number in range(4100)]
+    asked = [mark("anna", f"s{number}", number=number) for number in range(4100)]
     verdicts = local.person().check(*asked)
     assert isinstance(verdicts, list)
     assert [verdict.word for verdict in verdicts] == ["new"] * 4100
