@@ -1,4 +1,4 @@
-"""``pledger staff``: signs and lists grants and revocations.
+"""``pledger staff``: signs, renews and lists grants, and revokes keys.
 
 ``pledger staff backup`` and ``restore``: save the workspace in a file, and put it back.
 
@@ -23,8 +23,9 @@ from __future__ import annotations
 import csv
 import datetime
 import io
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -49,12 +50,21 @@ from cli.terminal.options import (
     passphrase_option,
     unit_of,
     unit_options,
+    yes_option,
 )
-from cli.terminal.prompts import take_passphrase, unlock_workspace, warn_of_cloud, with_session
+from cli.terminal.prompts import (
+    check_wanted,
+    open_session,
+    take_passphrase,
+    unlock_workspace,
+    warn_of_cloud,
+    with_session,
+)
 from ledger.crypto import SigningKey
 from ledger.days import day_of
 from ledger.errors import LedgerError
 from ledger.governance.authorization import Authority
+from ledger.governance.events import Grant
 from ledger.origin import Place
 from ledger.sentence import Sentence
 from pledger.base.files import create_file
@@ -75,32 +85,83 @@ from pledger.workspace.settings import (
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry
+    from node.admin.renewal import KnownGrant
 
 
-@command("list", "pledger staff list")
+@command("list", "pledger staff list", "pledger staff list --agency-dir district")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
-def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
-    """Show who was granted and revoked, from the agency's public log (checked as it is read)."""
+@passphrase_option
+def list_command(agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None) -> None:
+    """Show who was granted and revoked, from the agency's public log (checked as it is read).
+
+    School and role need the passphrase. A registrar sees them for the own grants, and staff for the rights in
+    force at their school.
+    """
     if agency_dir:
         from node.admin.grants import open_agency
 
-        target = open_agency(agency_dir, url).target
+        agency = open_agency(agency_dir, url)
+        target, find_roles = agency.target, partial(_roles_of_registrar, agency)
     else:
-        target = open_workspace(home).target()
+        target, find_roles = open_workspace(home).target(), partial(_roles_at_school, home)
     with output.progress() as progress:
         authority = authority_at(url or target.url, target, progress)
-    rows = [row for key in authority.grants for row in _grant_rows(authority, key)]
+    try:
+        role_of = find_roles(passphrase_file) if authority.grants else _no_role
+    except LedgerError as error:
+        output.remark(say("school and role are not shown: {problem}", translated(str(error))))
+        role_of = _no_role
+    if agency_dir:
+        from node.admin.renewal import ending_warnings
+
+        output.remark(*map(translated, ending_warnings(authority, now().date())))
+    rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
-    columns = ["key", "from", "until", "granted_at", "revoked_at"]
+    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
     table_rows = [["" if cell is None else cell for cell in row] for row in rows]
     output.show(
         {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
-        Table(columns=headings(["key", "valid_from", *columns[2:]]), rows=table_rows)
+        Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
         if rows
         else say("{agency} has not granted any keys yet: pledger invite", target.agency),
     )
+
+
+RoleOf = Callable[[Grant], tuple[str | None, str | None]]
+"""Returns the school and the role of a grant, as far as the user can know them."""
+
+
+def _no_role(_: Grant) -> tuple[None, None]:
+    return None, None
+
+
+def _roles_of_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> RoleOf:
+    """Read school and role of the grants in the registrar's outbox."""
+    from node.admin.renewal import own_scopes
+
+    scopes = own_scopes(agency.outbox(_unlock_registrar(agency, passphrase_file)))
+    roles = {name: (scope.unit, scope.role) for name, scope in scopes.items()}
+    return lambda grant: roles.get((grant.key, grant.scope), (None, None))
+
+
+def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
+    """Ask the node for school and role of the rights at the own school.
+
+    The answer names a grant only by key and last day, so grants that share both show all their roles.
+    """
+    with open_session(home, passphrase_file, exchanges=False) as session:
+        rights = session.colleagues()
+
+    def role_of(grant: Grant) -> tuple[str | None, str | None]:
+        """Return the schools and the roles of the rights that fit a grant."""
+        fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
+        units = ", ".join(sorted({right.unit for right in fitting}))
+        roles = ", ".join(sorted({right.role for right in fitting}))
+        return units or None, roles or None
+
+    return role_of
 
 
 @command("backup", "pledger staff backup /media/stick")
@@ -149,11 +210,12 @@ def restore_command(
     output.show(asdict(result) | {"damaged": result.damaged and str(result.damaged)}, *result.lines())
 
 
-def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
+def _grant_rows(authority: Authority, key: bytes, role_of: RoleOf) -> list[list[object]]:
     revoked = authority.revoked.get(key)
     return [
         [
             key.hex(),
+            *role_of(granted.grant),
             day_of(granted.grant.valid_from).isoformat(),
             day_of(granted.grant.valid_until).isoformat(),
             f"{granted.place.era}:{granted.place.index}",
@@ -167,7 +229,7 @@ def _revoked_row(authority: Authority, key: bytes) -> list[object]:
     """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
     place in the log."""
     place = authority.revoked[key]
-    return [key.hex(), None, None, None, f"{place.era}:{place.index}"]
+    return [key.hex(), None, None, None, None, None, f"{place.era}:{place.index}"]
 
 
 def agency_options(function: Decorated) -> Decorated:
@@ -266,6 +328,66 @@ def _advise_second_key(unit: str) -> None:
             "key, for example to the head teacher (--kinds none)",
             unit,
         )
+    )
+
+
+@command("renew", "pledger staff renew --until LAST_DAY")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--until", type=ISO_DATE, required=True, help="Last day.")
+@yes_option
+@agency_options
+@passphrase_option
+def renew_command(
+    school: str | None,
+    until: datetime.date,
+    yes: bool,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Renew all grants of a school or of the agency, with the same roles and kinds.
+
+    Of a key's grants at a school, those that end last are renewed. Revoked keys are left out, and so are
+    grants that ended more than 30 days ago. First revoke the keys of staff who have left.
+    """
+    from node.admin.grants import grant_key, open_agency
+    from node.admin.renewal import known_grants, renewable
+
+    today = now().date()
+    if until < today:
+        raise Usage("--until {day} is in the past", until)
+    agency = open_agency(agency_dir, url)
+    registrar = _unlock_registrar(agency, passphrase_file)
+    with output.progress() as progress:
+        authority = authority_at(agency.target.url, agency.target, progress)
+    grants = list(known_grants(authority, agency.outbox(registrar)))
+    if school and not any(grant.scope and grant.scope.unit == school for grant in grants):
+        raise Usage("you have granted no key for {unit}: pledger staff list shows the codes", repr(school))
+    due = renewable(grants, today, until)
+    chosen = [(grant, grant.scope) for grant in due if grant.scope and school in (None, grant.scope.unit)]
+    if chosen:
+        rows = [(grant.key.hex()[:16], scope.unit, scope.role, grant.last_day) for grant, scope in chosen]
+        table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
+        check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
+    for grant, scope in chosen:
+        unnamed, first = replace(scope, about=None), max(today, grant.first_day)  # takes the newest name
+        grant_key(agency, registrar, grant.key, unnamed, now(), valid_from=first, valid_until=until).index()
+    _show_renewed([grant for grant, _ in chosen], due, until)
+
+
+def _show_renewed(renewed: Sequence[KnownGrant], due: Sequence[KnownGrant], until: datetime.date) -> None:
+    """Show the number of renewed grants, and the keys whose grants this registrar cannot read."""
+    rows = [
+        {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
+        for grant in renewed
+        if (scope := grant.scope)
+    ]
+    readable = {grant.key for grant in due if grant.scope}
+    unknown = [grant.key.hex() for grant in due if grant.key not in readable]
+    output.show(
+        {"until": until.isoformat(), "renewed": rows, "unknown": unknown},
+        say("grants renewed until {day}: {grants}", until, len(rows)),
+        *(say("not renewed, because another registrar granted it: {key}", key) for key in unknown),
     )
 
 
@@ -488,6 +610,7 @@ COMMANDS = [
         backup_command,
         restore_command,
         grant_command,
+        renew_command,
         revoke_command,
         list_command,
         recorded_command,

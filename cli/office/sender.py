@@ -7,6 +7,7 @@ network does not delay commands. When a user starts work on a page, the sender's
 from __future__ import annotations
 
 import time
+from datetime import date
 
 from cli.office.office import Office
 from cli.office.work import Work
@@ -16,6 +17,7 @@ from pledger.errors import Busy
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.colleagues import exchange
+from pledger.workspace.own_rights import is_ending, last_day_of, read_own_rights
 from pledger.workspace.registration import refresh_registration, registration
 from pledger.workspace.session import Session
 
@@ -41,6 +43,7 @@ class OutboxSender:
         self._signer: SigningKey | None = None
         self._next_s = 0.0
         self._is_name_fresh = False
+        self._rights_asked_on: date | None = None
 
     def send_when_due(self) -> None:
         """Start to send if somebody has just opened the office, or if the pause is over."""
@@ -85,8 +88,11 @@ class OutboxSender:
         office, had_rights = self._office, self._office.has_rights
         refused = session.outbox.waiting(with_refused=True)
         without = [stored for stored in refused if stored.reason.partition(":")[0] in WITHOUT_RIGHTS]
-        if without or not had_rights or office.is_alone:
+        is_stale = self._rights_asked_on != office.today
+        awaits_renewal = is_ending(last_day_of(read_own_rights(session.store)), office.today)
+        if without or not had_rights or office.is_alone or is_stale or awaits_renewal:
             office.fetch_keys(session)
+            self._rights_asked_on = office.today
         if office.has_rights:
             session.outbox.let_wait(without)
             if not (self._is_name_fresh and registration(session.store).title):

@@ -1,0 +1,80 @@
+"""Office and registrar are warned before rights end, and one command renews them."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from pathlib import Path
+
+import pytest
+
+from cli.terminal.options import now
+from tests.support.agencies import Agency, Nodes
+from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.operator_commands import say
+from tests.support.registrars import Registrar
+
+pytestmark = pytest.mark.slow
+
+
+def in_days(days: int) -> date:
+    return now().date() + timedelta(days)
+
+
+@pytest.fixture
+def registrar(agency: Agency, nodes: Nodes) -> Registrar:
+    nodes.serve(agency)
+    return Registrar(agency)
+
+
+def first_page(office: OfficeClient) -> str:
+    """Let the office ask for its rights, as it does each day, and return the first page."""
+    office.get("settings")
+    office.press("Who has a right to this school's records, and until when")
+    return office.get("classes")
+
+
+def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_clerk: Clerk) -> None:
+    directory = new_clerk.agency.directory
+
+    def warnings() -> list[bool]:
+        listed = say("staff", "list", "--agency-dir", directory)
+        examined = say("node", "doctor", "--dir", directory, code=None)
+        return ["rights end" in text for text in (first_page(office), listed, examined)]
+
+    registrar.grant(new_clerk, in_days(20))
+    with unlocked_office(new_clerk.home) as office:
+        assert warnings() == [True] * 3
+        assert len(registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"]) == 1
+        assert warnings() == [False] * 3
+    assert registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"] == []
+
+
+def test_a_renewal_keeps_to_its_school_and_skips_revoked_keys(
+    registrar: Registrar, agency: Agency, tmp_path: Path
+) -> None:
+    teacher, gone = (clerk_of(agency, tmp_path / name, name) for name in ("teacher", "gone"))
+    stranger = clerk_of(agency, tmp_path / "stranger", "stranger", unit="school-2")
+    for member in (teacher, gone, stranger):
+        registrar.grant(member, in_days(-1), "subject_teacher", "subject_result")
+    registrar.staff("revoke", gone.key)
+    answer = registrar.staff("renew", "--school", "school-1", "--until", in_days(365), "--yes")
+    assert [(row["key"], row["kinds"]) for row in answer["renewed"]] == [(teacher.key, ["subject_result"])]
+    for listed in (registrar.staff("list"), teacher.ask("staff", "list")):
+        [row] = [row for row in listed["staff"] if row["until"] == str(in_days(365))]
+        assert (row["key"], row["school"], row["role"]) == (teacher.key, "school-1", "subject_teacher")
+
+
+def test_a_grant_that_the_registrar_cannot_read_is_named(registrar: Registrar, new_clerk: Clerk) -> None:
+    grant(new_clerk.agency, "clerk", until=(in_days(5) - date(1970, 1, 1)).days)
+    answer = registrar.staff("renew", "--until", in_days(365), "--yes")
+    assert (answer["renewed"], answer["unknown"]) == ([], [new_clerk.key])
+
+
+def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, new_clerk: Clerk) -> None:
+    registrar.grant(new_clerk, in_days(-1))
+    with unlocked_office(new_clerk.home) as office:
+        office.get("add")
+        office.fill("Class", "7а")
+        text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, name="Лужайкин Савва")
+    assert "Your rights have ended." in text and "author.late" not in text
