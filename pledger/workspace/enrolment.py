@@ -183,6 +183,15 @@ def _drafts(
     return drafts, problems
 
 
+def class_in_row(cells: Mapping[str, str]) -> tuple[str, str]:
+    """Return the usual spelling of the class in a row of a class list, and its level or ""."""
+    name_parts = _CLASS.fullmatch(cells["class"])
+    level = LEVEL.search(cells.get("class_level", "") or cells["class"])
+    number = level[0].lstrip("0") or "0" if level else ""
+    name = name_parts[1] + name_parts[2] if name_parts else cells["class"]
+    return name if LEVEL.search(name) else number + name, number
+
+
 class _ChildFinder:
     """Compares the children in a list with the class register, row by row."""
 
@@ -236,16 +245,13 @@ class _ChildFinder:
     def _with_defaults(self, row: Row) -> Row:
         """Return the row with level and stage of the class, and with default values for empty cells."""
         cells = row.cells
-        name_parts = _CLASS.fullmatch(cells["class"])
-        level = LEVEL.search(cells.get("class_level", "") or cells["class"])
-        number = level[0].lstrip("0") or "0" if level else ""
-        name = name_parts[1] + name_parts[2] if name_parts else cells["class"]
+        class_name, number = class_in_row(cells)
         defaults = {
             "entry_type": "new" if number in ("0", "1") else "next_year",
             "date": self._notice.shown_on.isoformat(),
         }
         follows = {
-            "class": name if LEVEL.search(name) else number + name,
+            "class": class_name,
             "class_level": number,
             "stage": cells.get("stage", "") or stage_of(number),
         }
