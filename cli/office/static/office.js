@@ -24,6 +24,16 @@ for (const label of document.querySelectorAll("[data-show]")) {
     for (const field of fields) field.type = target.checked ? "text" : "password";
   });
 }
+// In a column of marks, Enter and the arrow keys go from pupil to pupil, as in a spreadsheet.
+const cells = [...document.querySelectorAll("[data-column] [type=text]")];
+cells.forEach((cell, place) => cell.addEventListener("keydown", (event) => {
+  const next = cells[place + {Enter: 1, ArrowDown: 1, ArrowUp: -1}[event.key]];
+  if (!next || event.isComposing) return;  // so Enter in the last cell sends the form
+  event.preventDefault();
+  next.focus();
+  next.select();
+}));
+
 // Once the office is locked or has ended, no page shows what it had. Back loads a page anew. The page of a locked
 // office goes when it has ended: browsers keep a passphrase that nobody took, and send it again.
 addEventListener("pagehide", () => { document.documentElement.hidden = true; });

@@ -1,0 +1,92 @@
+"""A column of marks and an achievement of several pupils are typed in one form, and signed once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.support.clerks import Clerk, live_records
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import fill_in, open_class, open_pupil, press_record
+
+pytestmark = pytest.mark.slow
+
+ALENA, TIHON, ELISEY = "Сказкина Алёна", "Небывалов Тихон", "Придумов Елисей"
+
+
+@pytest.fixture
+def office(clerk: Clerk) -> Iterator[OfficeClient]:
+    with unlocked_office(clerk.home) as office:
+        yield office
+
+
+def open_column(office: OfficeClient) -> None:
+    open_class(office)
+    office.press("Type marks", subject="Алгебра", term="q1")
+
+
+def check_marks(office: OfficeClient, marks: dict[str, str], scale: str = "ru5") -> str:
+    for name, mark in marks.items():
+        office.fill(name, mark)
+    return office.press("Check it", scale=scale)
+
+
+def values(clerk: Clerk, kind: str = "subject_result", field: str = "value") -> dict[str, str]:
+    names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}
+    return {names[record.pseudonym]: record.fields[field] for record in live_records(clerk, kind)}
+
+
+def test_a_wrong_cell_is_marked_and_the_others_keep_their_marks(clerk: Clerk, office: OfficeClient) -> None:
+    open_column(office)
+    assert "Correct the marked cells" in check_marks(office, {ALENA: "5", TIHON: "7"})
+    assert office.html.count('aria-invalid="true" aria-describedby') == 1
+    check_marks(office, {TIHON: "4"})
+    assert "Recorded." in office.press("Sign")
+    assert values(clerk) == {ALENA: "5", TIHON: "4"} and len(clerk.entries()) == 2
+
+
+def test_a_new_and_a_changed_mark_are_one_entry(clerk: Clerk, office: OfficeClient) -> None:
+    open_column(office)
+    check_marks(office, {ALENA: "5"})
+    office.press("Sign")
+    open_column(office)
+    assert "To take a mark back" in check_marks(office, {ALENA: ""})
+    assert f"{ALENA} 5 3" in check_marks(office, {ALENA: "3", TIHON: "4"})
+    office.press("Sign")
+    assert values(clerk) == {ALENA: "3", TIHON: "4"} and len(clerk.entries()) == 3
+
+
+def test_an_old_form_does_not_undo_a_later_correction(clerk: Clerk, office: OfficeClient) -> None:
+    """The correction takes three steps, although a scale of 100 points has no list of marks."""
+    open_column(office)
+    check_marks(office, {ALENA: "87"}, "pt100")
+    office.press("Sign")
+    open_column(office)
+    old_form = office.html, office.url
+    open_pupil(office, ALENA)
+    press_record(office, "87")
+    office.press("Check it", value="78")
+    office.press("Sign")
+    office.html, office.url = old_form
+    check_marks(office, {TIHON: "64"}, "pt100")
+    office.press("Sign")
+    assert values(clerk) == {ALENA: "78", TIHON: "64"}
+
+
+def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: OfficeClient) -> None:
+    award = {"title": "Кубок города", "result": "1 место", "date": "2026-10-12"}
+    open_class(office)
+    office.press("Next", kind="sport_award")
+    assert "Tick at least one pupil." in fill_in(office, award)
+    for name in (ALENA, ELISEY):
+        office.fill(name)
+    office.press("Check it")
+    assert "Recorded." in office.press("Sign")
+    assert values(clerk, "sport_award", "result") == {ALENA: "1 место", ELISEY: "1 место"}
+    office.press("Next", kind="sport_award")
+    for name in (ALENA, TIHON):
+        office.fill(name)
+    assert f"{ALENA}: This is recorded already." in fill_in(office, award)
+    office.press("Sign")
+    assert len(live_records(clerk, "sport_award")) == 3 and len(clerk.entries()) == 3
