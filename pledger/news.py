@@ -17,6 +17,7 @@ NewsCode: TypeAlias = Literal[
     "entry.refused",
     "entry.withdrawn",
     "erasure.destroyed",
+    "erasure.downloaded",
     "erasure.hidden",
     "erasure.requested",
     "erasure.taken_back",
@@ -68,4 +69,4 @@ class News:
     rule: str = ""
     """Code of the rule by which the node has refused something."""
     detail: str = ""
-    """The reason for a failure, in English."""
+    """The reason for a failure, in English, or the names of the files that the news is about."""

@@ -1,22 +1,26 @@
-"""``pledger portfolio``: prints a pupil's records, or those that a family of another agency shares."""
+"""``pledger portfolio``: prints or saves records, or prints those that a family of another agency shares."""
 
 from __future__ import annotations
 
 from dataclasses import asdict
+from pathlib import Path
 
 import click
 
 from cli.terminal import output
 from cli.terminal.answer import Table
-from cli.terminal.options import command
+from cli.terminal.options import FILE, command
 from cli.terminal.own_node import await_own_node
 from cli.terminal.prompts import with_session
 from ledger.records.record_types import RecordSchema
+from pledger.base.files import create_file
+from pledger.drafts.names import loose
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
 from pledger.protocol.messages import ProblemAnswer
 from pledger.spoken import UNTOLD, spoken, value_text
 from pledger.spoken import line_of as record_line
+from pledger.workspace.downloads import TOPICS, FileFormat, format_records, records_of_pupils, remember
 from pledger.workspace.portfolio import SignedRecord, fetch_portfolio, waiting_records
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.session import Session
@@ -27,10 +31,19 @@ from pledger.workspace.sharing import (
     query,
     tell_destroyed,
 )
+from pledger.workspace.view import WorkspaceView
 
 
-@command("portfolio", "pledger portfolio p1", "pledger portfolio --shared")
+@command(
+    "portfolio",
+    "pledger portfolio p1",
+    "pledger portfolio --class 10A -o 10A.xlsx",
+    "pledger portfolio --shared",
+)
 @click.argument("words", metavar="LOCAL_ID | --shared [NUMBER]", nargs=-1)
+@click.option("--class", "class_name", metavar="CLASS", help="With -o: all pupils who are in this class.")
+@click.option("-o", "target", type=FILE, help="Save the records on this computer as a .csv or .xlsx file.")
+@click.option("--only", "topic", type=click.Choice(list(TOPICS)), help="With -o: only this table.")
 @click.option("--shared", is_flag=True, help="Show what a family of another agency shares with yours.")
 @click.option("--at", "agency", metavar="AGENCY", help="The agency where the child's records are.")
 @click.option(
@@ -38,18 +51,34 @@ from pledger.workspace.sharing import (
 )
 @with_session
 def portfolio_command(
-    session: Session, words: tuple[str, ...], shared: bool, agency: str | None, is_destroyed: bool
+    session: Session,
+    words: tuple[str, ...],
+    class_name: str | None,
+    target: Path | None,
+    topic: str | None,
+    shared: bool,
+    agency: str | None,
+    is_destroyed: bool,
 ) -> None:
     """Show a pupil's records in words, with their state. The family sees that you looked.
 
     A record is waiting until the node has it, then accepted, and certified once other agencies have cosigned
     it.
 
+    With -o the node is not asked. A CSV file has a single table: the marks, unless you choose another. An
+    erasure cannot reach the file, so pledger remembers its name, and tells you when to delete it.
+
     With --shared, NUMBER is the 16 digits that a family of another agency gave you, with or without spaces.
     Nothing is stored here: if you write something down, you are asked to destroy it as soon as the family
     ends the share. Without a NUMBER you see which shares have ended. For a number that was used before, the
     last four digits are enough for --destroyed.
     """
+    if target or class_name or topic:
+        if not target or shared or agency or is_destroyed or len(words) + bool(class_name) != 1:
+            raise Usage("name one pupil or one class (--class), and the file to write (-o)")
+        pupils = _pupils_in(session, class_name) if class_name else [session.child(words[0])]
+        _save_records(session, pupils, target, topic or "")
+        return
     if not shared and (agency or is_destroyed or len(words) != 1):
         raise Usage("name one pupil by the local id, or add --shared for a family's number")
     await_own_node(session.workspace)
@@ -57,6 +86,36 @@ def portfolio_command(
         _follow_share(session, "".join(words), agency, is_destroyed=is_destroyed)
     else:
         _show_portfolio(session, session.child(words[0]))
+
+
+def _pupils_in(session: Session, class_name: str) -> list[Pupil]:
+    """Return the pupils who are in a class now, by name; raise `Usage` if there are none."""
+    here = [pupil for pupil in session.register.pupils.values() if pupil.is_here]
+    pupils = [pupil for pupil in here if loose(pupil.class_name) == loose(class_name)]
+    if not pupils:
+        classes = ", ".join(sorted({pupil.class_name for pupil in here})) or "-"
+        raise Usage("there is no class {name}; the classes are {classes}", class_name, classes)
+    return sorted(pupils, key=lambda pupil: pupil.name.casefold())
+
+
+def _save_records(session: Session, pupils: list[Pupil], target: Path, topic: str) -> None:
+    """Write the pupils' records of all years into a new file, and remember the file."""
+    formats: dict[str, FileFormat] = {".csv": "csv", ".xlsx": "xlsx"}
+    if target.suffix.lower() not in formats:
+        raise Usage("{path}: the name must end in .csv or .xlsx", target)
+    if target.exists():
+        raise Usage("{path} exists already: choose another name", target)
+    held = records_of_pupils(WorkspaceView(session.workspace, session.store), pupils)
+    file = format_records(held, session.record_schema, formats[target.suffix.lower()], topic)
+    remember(session, str(target.absolute()), file)
+    create_file(target, file.data)
+    others = ", ".join(file.other_topics)
+    hint = say("Not in this file: {tables}. Choose a table with --only, or save all as .xlsx", others)
+    output.show(
+        {"file": str(target), "records": len(file.hashes), "not_in_file": list(file.other_topics)},
+        say("records saved in {path}: {records}", target, len(file.hashes)),
+        *([hint] if others and not topic else []),
+    )
 
 
 def _show_portfolio(session: Session, pupil: Pupil) -> None:

@@ -22,6 +22,7 @@ from ledger.records.slip import DIGITS
 from pledger.i18n import LANGUAGES, current, in_language, say, say_label, say_word, translated
 from pledger.look.style import templates
 from pledger.spoken import spoken, text, texts, value_text
+from pledger.workspace.downloads import TOPICS
 
 _TYPED = re.compile(r"\bpledger [a-z]|(?<![\w-])--[a-z]|\b[0-9a-f]{16}")
 """Commands, options and long hexadecimal numbers, which only make sense in a terminal."""
@@ -111,6 +112,7 @@ def _templates() -> Environment:
         "language": current,
         "languages": LANGUAGES,
         "own_digits": DIGITS,
+        "download_topics": TOPICS,
     }
     jinja.filters |= {"day": day, "moment": moment, "translated": translated}
     jinja.filters |= {"in_language": in_language, "qr_code": qr_code, "address": in_address}

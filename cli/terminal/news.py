@@ -26,6 +26,9 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         plural="{count} records were destroyed in the outbox too: their families had them erased, or the "
         "retention period has ended",
     ),
+    "erasure.downloaded": Sentence(
+        "these downloaded files contain records that are erased now. Delete them and all copies: {detail}"
+    ),
     "erasure.hidden": Sentence(
         "records hidden here, because the family had them erased or their last day is over: {records}. They "
         "are destroyed after {days} days"

@@ -27,6 +27,7 @@ from pledger.imports.saved import headers_of
 from pledger.imports.subjects import Subjects
 from pledger.imports.words import plain
 from pledger.workspace.checks import PUPIL_LEFT, line_reviewer
+from pledger.workspace.download_notes import is_download
 from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, record_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
@@ -140,7 +141,7 @@ def look_at(
         plan = make_plan(
             session, enrolment.drafts, enrolment.problems, offline=offline, dry_run=dry_run, again=True
         )
-        return replace(preview, plan=plan, enrolment=enrolment)
+        return replace(preview, plan=_unless_downloaded(session, file, plan), enrolment=enrolment)
     if not reading.rows:
         return preview
     kind, digest = session.record_schema.kinds[reading.kind], hashlib.sha256(file.data).digest()
@@ -158,7 +159,19 @@ def look_at(
         confirmed=[PUPIL_LEFT],  # the reading has asked about each pupil who has left
         skips_erased=True,
     )
-    return replace(preview, plan=plan)
+    return replace(preview, plan=_unless_downloaded(session, file, plan))
+
+
+def _unless_downloaded(session: Session, file: ImportedFile, plan: ListPlan) -> ListPlan:
+    """Return the plan, but without new records if the file is an unchanged download of this workspace.
+
+    All its rows were signed before. They would count as new without the node, or after a withdrawal.
+    """
+    if not plan.drafts or not is_download(session.store, hashlib.sha256(file.data).digest()):
+        return plan
+    text = Sentence("this file was downloaded here, so the row was signed before")
+    problems = tuple(draft.problem(INVALID, text) for draft in plan.drafts)
+    return replace(plan, drafts=(), records=(), problems=plan.problems + problems, own=plan.own + problems)
 
 
 def _ask_about_wording(

@@ -1,0 +1,117 @@
+"""Saves the records of a class, a pupil, a signed list or the school as a file, and lists earlier downloads.
+
+The name of a file names no pupil, because browsers keep it in their history.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+
+from cli.office.answers import Answer, Download, GoTo, Page, PageRequest, in_address
+from cli.office.classes import about_class, chosen_book
+from cli.office.office import Office, Route
+from cli.office.pupils import about_pupil, in_order
+from cli.office.signed import SignedList
+from cli.office.signed_lists import content_of, with_list
+from pledger.i18n import say
+from pledger.workspace.download_notes import DownloadNote, forget_download, read_downloads
+from pledger.workspace.downloads import TOPICS, FileFormat, Held, format_records, records_of_pupils, remember
+from pledger.workspace.gradebook import SchoolClass
+from pledger.workspace.pupil import Pupil
+from pledger.workspace.session import Session
+from pledger.workspace.view import WorkspaceView
+
+_CONTENT_TYPES = {
+    "csv": "text/csv",
+    "xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+}
+
+
+def _download(
+    office: Office, sent: PageRequest, stem: str, collect: Callable[[WorkspaceView], Sequence[Held]]
+) -> Answer:
+    """Save the records that ``collect`` finds: a single topic as CSV, or else everything as a workbook."""
+    topic = sent.text("topic") if sent.text("topic") in TOPICS else ""
+    file_format: FileFormat = "csv" if topic else "xlsx"
+    parts = re.sub(r"\W+", "-", stem), topic, f"{office.now().astimezone():%Y-%m-%d-%H%M%S}"
+    name = f"{'-'.join(filter(None, parts))}.{file_format}"
+
+    def do(session: Session) -> Answer:
+        """Read the records under the lock, so that no erasure comes between reading and remembering."""
+        held = collect(WorkspaceView(session.workspace, session.store))
+        file = format_records(held, session.record_schema, file_format, topic)
+        remember(session, name, file)
+        return Download(name=name, data=file.data, content_type=_CONTENT_TYPES[file_format])
+
+    return office.begin(say("Making the file"), do)
+
+
+def download_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
+    """Save the records of a school year for all who were in a class that year."""
+    book, _ = chosen_book(office, sent)
+    tables = (book.of_class(school_class, end) for end in book.term_ends())
+    members = {row.pupil.pseudonym: row.pupil for marks in tables if marks for row in marks.pupils}
+    pupils = sorted(members.values(), key=lambda pupil: pupil.name.casefold())
+    stem = f"{school_class.name} {book.year}"
+    return _download(office, sent, stem, lambda seen: records_of_pupils(seen, pupils, book.year))
+
+
+def download_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Save a pupil's records of all years."""
+    main = office.seen().register.pupils.get(pupil.alias_of, pupil)
+    return _download(office, sent, "pupil", lambda seen: records_of_pupils(seen, [main]))
+
+
+def download_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
+    """Save the latest versions of the records in a signed list."""
+
+    def collect(seen: WorkspaceView) -> list[Held]:
+        """Return the records of the list, each with its pupil."""
+        pupils = {
+            pupil.pseudonym: pupil for pupil in (*seen.register.withdrawn, *seen.register.pupils.values())
+        }
+        records = content_of(seen, chosen).records
+        return [(pupils[record.pseudonym], record) for record in records if record.pseudonym in pupils]
+
+    return _download(office, sent, "list", collect)
+
+
+def download_school(office: Office, sent: PageRequest) -> Answer:
+    """Save all records on this computer, also those of pupils who have left."""
+    return _download(
+        office, sent, "school", lambda seen: records_of_pupils(seen, in_order(seen.register.pupils.values()))
+    )
+
+
+def _address_of(note: DownloadNote) -> str:
+    return in_address(note.digest + note.name.encode())
+
+
+def show_downloads(office: Office, sent: PageRequest) -> Answer:
+    """Show the files that were downloaded, those with erased records first."""
+    notes = sorted(office.seen().downloads, key=lambda note: (note.has_erased, note.day), reverse=True)
+    return Page(template="downloads.html", values={"notes": [(note, _address_of(note)) for note in notes]})
+
+
+def forget(office: Office, sent: PageRequest) -> Answer:
+    """Take a file from the list, because the user has deleted it."""
+
+    def do(session: Session) -> Answer:
+        """Delete the note."""
+        for note in read_downloads(session.store):
+            if _address_of(note) == sent.text("deleted"):
+                forget_download(session.store, note)
+        return GoTo("downloads")
+
+    return office.begin(say("Saving the note"), do)
+
+
+ROUTES = (
+    Route(path="downloads", screen=show_downloads),
+    Route(path="downloads", screen=forget, method="POST"),
+    Route(path="downloads/school", screen=download_school, method="POST"),
+    Route(path="class/{class}/{year}/download", screen=about_class(download_class), method="POST"),
+    Route(path="pupils/{pupil}/download", screen=about_pupil(download_pupil), method="POST"),
+    Route(path="signed/{list}/download", screen=with_list(download_list), method="POST"),
+)

@@ -1,0 +1,78 @@
+"""Remembers the files that were downloaded from a workspace, and which of them contain erased records.
+
+An erasure cannot reach a download, so a person has to delete it. A note has the name of the file and the
+beginning of each record's hash, but no content. It stays until a person says that the file is deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from pledger.workspace.hidden import HIDDEN
+from pledger.workspace.sealed import SealedStore, SealedValue
+
+_PREFIX_BYTES = 8
+"""Enough to tell a school's records apart. A clash would only name a file too many."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DownloadNote:
+    """A file with records that has left the workspace."""
+
+    name: str
+    day: str
+    """The day (ISO) of the download."""
+    digest: bytes
+    """The SHA-256 of the file."""
+    prefixes: bytes
+    """The first bytes of the hashes of all records in the file, joined."""
+    has_erased: bool = False
+    """Whether a record in the file was hidden or erased since."""
+
+    @property
+    def count(self) -> int:
+        """Number of records in the file."""
+        return len(self.prefixes) // _PREFIX_BYTES
+
+
+_NOTES = SealedValue("downloads", tuple[DownloadNote, ...])
+
+
+def read_downloads(store: SealedStore) -> tuple[DownloadNote, ...]:
+    """Return the notes of all downloads, the oldest first."""
+    return _NOTES.read(store)
+
+
+def note_download(store: SealedStore, name: str, day: str, digest: bytes, hashes: Iterable[bytes]) -> None:
+    """Remember a file with the records of these ``hashes``. Call this before the file is handed out."""
+    prefixes = b"".join(record_hash[:_PREFIX_BYTES] for record_hash in hashes)
+    note = DownloadNote(name=name, day=day, digest=digest, prefixes=prefixes)
+    _NOTES.write(store, (*(known for known in read_downloads(store) if known != note), note))
+
+
+def forget_download(store: SealedStore, note: DownloadNote) -> None:
+    """Delete the note of a file that a person has deleted."""
+    _NOTES.write(store, tuple(known for known in read_downloads(store) if known != note))
+
+
+def is_download(store: SealedStore, digest: bytes) -> bool:
+    """Return whether the file with this SHA-256 was downloaded from the workspace."""
+    return any(note.digest == digest for note in read_downloads(store))
+
+
+def flag_erased_downloads(store: SealedStore) -> list[str]:
+    """Mark the downloads that contain a hidden record; return the names of those that were not marked yet."""
+    hidden = {record_hash[:_PREFIX_BYTES] for record_hash in HIDDEN.read(store).hashes()}
+    notes = read_downloads(store) if hidden else ()
+    found = [note for note in notes if not note.has_erased and not hidden.isdisjoint(_prefixes_of(note))]
+    if found:
+        _NOTES.write(
+            store, tuple(replace(note, has_erased=True) if note in found else note for note in notes)
+        )
+    return [note.name for note in found]
+
+
+def _prefixes_of(note: DownloadNote) -> Iterable[bytes]:
+    starts = range(0, len(note.prefixes), _PREFIX_BYTES)
+    return (note.prefixes[start : start + _PREFIX_BYTES] for start in starts)
