@@ -1,8 +1,9 @@
 """Exchanges signed entries and names between the staff of a school, so that colleagues can continue the work.
 
-Each accepted entry goes to every colleague in a file that only the colleague's key can decrypt. The files go
-through a folder that both computers see, or on a USB stick. The colleague's computer accepts an entry only if
-the agency's log has the entry, so nobody can add a false mark. The copies are kept apart from the outbox.
+Each accepted entry goes to every colleague in a file that only the colleague's key can decrypt, without the
+records that her grants do not let her read (`pledger.workspace.reading_rights`). The files go through a
+folder that both computers see, or on a USB stick. The colleague's computer accepts an entry only if the
+agency's log has the entry, so nobody can add a false mark. The copies are kept apart from the outbox.
 
 The shared folder has a subfolder for each reader. The reader replaces a file by a signed acknowledgement
 after reading it. The writer writes a file again if it is gone without an acknowledgement. The writer deletes
@@ -33,6 +34,7 @@ from ledger.tlog.proof import parse_proof
 from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, remove_files, replace_file
 from pledger.errors import Usage
 from pledger.protocol.procedures import check_receipt
+from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.colleague_file import BYTES_MAX as FILE_BYTES_MAX
 from pledger.workspace.colleague_file import (
     ColleagueFile,
@@ -51,6 +53,7 @@ from pledger.workspace.hidden import SETTLED, all_slip_events, note_slip_events
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry, without_hidden
 from pledger.workspace.pupil import Movement, MovementFact, Pupil
+from pledger.workspace.reading_rights import ReadingRights, reading_rights
 from pledger.workspace.register import merge_pupils, with_own_ids
 from pledger.workspace.school_lists import note_decisions, note_subjects, read_decisions
 from pledger.workspace.sealed import SealedStore, SealedValue
@@ -75,7 +78,7 @@ _NO_RIGHT = Sentence(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Colleague:
-    """A member of staff at the same school, who gets all entries that are signed here."""
+    """A member of staff at the same school, who gets the entries that her grants let her read."""
 
     key: bytes
     name: str
@@ -96,6 +99,8 @@ class Colleague:
     lines_given: Mapping[bytes, bytes] = field(default_factory=dict, repr=False)
     """Portfolio to the digest of the register line that the colleague got last. If a new line matches neither
     digest, the colleague has changed the line."""
+    rights: tuple[str, ...] = ()
+    """`ReadingRights.names` at the time of the last files. With other rights all is written again."""
     names_ms: int = 0
     """When the colleague wrote the newest class register that arrived here (milliseconds since 1970)."""
     taken: int = 0
@@ -159,7 +164,7 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
     existing = read_colleagues(session.store)
     if key == session.signer.public_key:
         raise Usage("this is your own key: type the key from your colleague's settings")
-    rights = _keys_of_school(session)
+    rights = _keys_of_school(session, session.colleagues())
     if key not in rights:
         raise Usage(_NO_RIGHT)
     if len(existing.all) >= COLLEAGUES_MAX:
@@ -172,12 +177,12 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
     return colleagues
 
 
-def _keys_of_school(session: Session) -> dict[bytes, bool]:
+def _keys_of_school(session: Session, keys: Sequence[StaffKey]) -> dict[bytes, bool]:
     """Return the keys that may write records of this school, each with whether it is a feed's.
 
     The own key may have rights elsewhere too.
     """
-    unit, keys = session.workspace.settings.unit, session.colleagues()
+    unit = session.workspace.settings.unit
     feeds = {granted.key for granted in keys if granted.role == FEED}
     return {
         granted.key: granted.key in feeds for granted in keys if granted.unit == unit and granted.may_write
@@ -196,7 +201,8 @@ def file_for(session: Session, reader: bytes) -> bytes:
     """
     colleague_keys = () if reader == session.signer.public_key else (reader,)
     colleague = read_colleagues(session.store).called(reader)
-    rights = _keys_of_school(session) if colleague_keys else {reader: False}
+    keys = session.colleagues() if colleague_keys else []
+    rights = _keys_of_school(session, keys) if colleague_keys else {reader: False}
     if reader not in rights:
         raise Usage(_NO_RIGHT)
     if colleague and not _is_exchange_open(session, colleague):
@@ -208,8 +214,12 @@ def file_for(session: Session, reader: bytes) -> bytes:
         for stored in _accepted_entries(session)
         if stored.submission.entry.header.author not in colleague_keys
     ]
+    names = _register_file(session)
+    if colleague_keys:
+        allowed = reading_rights(session, keys, reader)
+        names, entries = allowed.register_part(names), list(filter(None, map(allowed.part_of, entries)))
     return seal_colleague_file(
-        replace(_register_file(session), entries=tuple(map(_for_colleague, entries))), session.signer, reader
+        replace(names, entries=tuple(map(_for_colleague, entries))), session.signer, reader
     )
 
 
@@ -496,7 +506,8 @@ def exchange(session: Session) -> int:
     colleagues = read_colleagues(session.store)
     if not colleagues.folder:
         return 0
-    folder, own_key, rights = Path(colleagues.folder), session.signer.public_key, _keys_of_school(session)
+    folder, own_key, keys = Path(colleagues.folder), session.signer.public_key, session.colleagues()
+    rights = _keys_of_school(session, keys)
     if own_key not in rights:
         return 0
     sharing = {
@@ -518,7 +529,8 @@ def exchange(session: Session) -> int:
         session.fetch_family_news()
     for colleague in read_colleagues(session.store).all:
         if colleague.key in sharing:
-            updated = _write_for_colleague(session, colleague, _subfolder(folder, colleague.key))
+            allowed = reading_rights(session, keys, colleague.key)
+            updated = _write_for_colleague(session, colleague, allowed, _subfolder(folder, colleague.key))
         else:  # if the colleague gets the rights again, all files are written again
             updated = replace(colleague, given={}, unread={}, names_given=b"")
         current = read_colleagues(session.store)
@@ -622,13 +634,23 @@ def _is_acknowledged(path: Path, digest: bytes, reader: bytes) -> bool:
     return len(signature) == SIGNATURE_BYTES and is_signature(reader, _READ_DOMAIN + digest, signature)
 
 
-def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -> Colleague:
+def _with_rights(colleague: Colleague, allowed: ReadingRights, folder: Path, mark: str) -> Colleague:
+    """Return the colleague with her present rights. If they are new, delete her files and begin again."""
+    if colleague.rights == allowed.names:
+        return colleague
+    remove_files(*(path for path in _files_in(folder) if path.name.endswith(mark)))
+    return replace(colleague, rights=allowed.names, given={}, unread={}, names_given=b"")
+
+
+def _write_for_colleague(
+    session: Session, colleague: Colleague, allowed: ReadingRights, folder: Path
+) -> Colleague:
     """Write new entries and changed names into a colleague's folder, and delete old files.
 
     Returns the colleague with the updated list of entries.
     """
     now_s, mark = session.now().timestamp(), _file_suffix(session.signer.public_key)
-    colleague = _with_acknowledgements(colleague, folder, mark)
+    colleague = _with_rights(_with_acknowledgements(colleague, folder, mark), allowed, folder, mark)
     given, unread = dict(colleague.given), dict(colleague.unread)
     own_files = {path.name.removesuffix(mark): path for path in _files_in(folder) if path.name.endswith(mark)}
     waiting = {entry_id for entry_id in given if entry_id.hex() in own_files}
@@ -658,11 +680,12 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
 
     ids = {*session.outbox.accepted_ids(), *session.shared.accepted_ids()} - given.keys()
     for stored in () if colleague.is_feed else _accepted_entries(session, ids):
-        if stored.submission.entry.header.author != colleague.key:
-            file = ColleagueFile(writer=session.signer.public_key, entries=(_for_colleague(stored),))
+        if stored.submission.entry.header.author != colleague.key and (part := allowed.part_of(stored)):
+            file = ColleagueFile(writer=session.signer.public_key, entries=(_for_colleague(part),))
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
     names = _file_for_feed(session, colleague.key) if colleague.is_feed else _register_file(session)
+    names = allowed.register_part(names)
     digest = _digest(
         [names.pupils, names.no_marks, names.slip_events, names.lists, names.feed_lists, names.decided]
     )
