@@ -32,6 +32,12 @@ _CODED = re.compile(r"(?:, так как| where) [a-z_]+ (?:=|is) \w+")
 """A condition with the codes of a field and its value, such as ``where scale = pass_fail``."""
 _ENDS = re.compile(r"(?<=[.;?!]) ")
 """The space after a sentence or a part of a sentence."""
+_TERM = re.compile(
+    r"«[^»]*»|(?<![\w./-])(?:(?P<local>local id)|(?P<ledger>ledger id)|(?P<node>node)"
+    r"|(?P<russian>[Уу]зел|[Уу]зл(?P<ending>а|у|ом|е)))(?![\w/-]|\.\w)"
+)
+"""A user's quoted text, or a term of the commands for which the pages have another word."""
+
 FOLDER = Path(__file__).with_name("templates")
 
 
@@ -41,9 +47,26 @@ def draw(template: str, values: Mapping[str, Any]) -> str:
 
 
 def without_commands(text: str) -> str:
-    """Return a text without the parts that only make sense in a terminal: commands, hashes and codes."""
+    """Return a text without the parts that only make sense in a terminal: commands, hashes and codes.
+
+    The library's terms become those of the pages.
+    """
     parts = _ENDS.split(_ASIDE.sub("", _CODED.sub("", translated(text))))
-    return " ".join(part for part in parts if not _TYPED.search(part)).rstrip(" ;:,")
+    kept = " ".join(part for part in parts if not _TYPED.search(part)).rstrip(" ;:,")
+    return _TERM.sub(_plain_term, kept)
+
+
+def _plain_term(found: re.Match[str]) -> str:
+    """Return the pages' word for a match of `_TERM`. A quoted text stays as it is."""
+    if found["local"]:
+        return say("pupil number")
+    if found["ledger"]:
+        return say("number of the ledger")
+    if found["node"]:
+        return "server"
+    if found["russian"]:
+        return ("Сервер" if found["russian"][0].isupper() else "сервер") + (found["ending"] or "")
+    return found[0]
 
 
 def field_name(name: str) -> str:
@@ -66,15 +89,7 @@ def mark_text(fields: Mapping[str, Any]) -> str:
 
 def term_name(term: str) -> str:
     """Return the title of a term, such as ``quarter 2`` for ``q2``."""
-    number = term[1:]
-    match term[0]:
-        case "q":
-            return say("quarter {number}", number)
-        case "t":
-            return say("term {number}", number)
-        case "h":
-            return say("half-year {number}", number)
-    return say("year")
+    return word(term, "term")
 
 
 def day(value: str | datetime.date) -> str:

@@ -144,7 +144,7 @@ def _heading(layout: Layout, column: Column) -> Heading:
     title, more = meaning_title(column.meaning), [value_text(*fact, {}) for fact in column.facts.items()]
     if not column.meaning:
         title, more = (
-            (say("asked about"), []) if column.is_asked else (say("not taken"), [translated(column.why)])
+            (say("asked about"), []) if column.is_asked else (say("left out"), [translated(column.why)])
         )
     return Heading(
         about=layout.grid.about_column(column.place),

@@ -163,7 +163,7 @@ def check_step(office: Office, sent: PageRequest) -> Answer:
             return _propose_newcomers(office, session, shown, draft, notice)
         return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
 
-    return office.begin(say("Asking the node"), do)
+    return office.begin(say("Asking the server"), do)
 
 
 def _propose_steps(

@@ -87,7 +87,7 @@ def type_marks(office: Office, sent: PageRequest, school_class: SchoolClass) -> 
         return GoTo(f"class/{sent.text('class')}")
     if not sent.text("check"):
         return _column_page(office, column, {})
-    return office.begin(say("Asking the node"), partial(_propose_marks, office, column))
+    return office.begin(say("Asking the server"), partial(_propose_marks, office, column))
 
 
 def _column_of(office: Office, sent: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
@@ -201,7 +201,7 @@ def _propose_list(
     if not records:
         return refuse(shown, *notes or [say("Nothing changes: the record says this already.")])
     if not listed.is_checked:
-        notes.append(say("The node does not answer. It will check the record later."))
+        notes.append(say("The server does not answer. It will check the record later."))
     sign = partial(record_typed, records=records, title=shown.title)
     return propose(office, session, shown, records, sign, rows, notes)
 
@@ -248,7 +248,7 @@ def add_achievement(office: Office, sent: PageRequest) -> Answer:
         rows = [(pupil.name, "", line_about(record, session.record_schema)) for pupil, record in listed.new]
         return _propose_list(office, session, shown, listed, rows)
 
-    return office.begin(say("Asking the node"), do)
+    return office.begin(say("Asking the server"), do)
 
 
 def _achievement_page(

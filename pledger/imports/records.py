@@ -218,7 +218,7 @@ class RecordMaker:
             text = cells.get(column.place, "")
             if text and (column.meaning == ROWS or self._is_remark(column, text)):
                 abouts = (f"{grid.about_column(column.place)}:{plain(text)}", plain(text), *grid.about)
-                why = Sentence("{text}: not taken", text)
+                why = Sentence("{text}: left out", text)
                 self._is_confirmed(ROWS, abouts, f"{column.title}: {text}", why)
         if self._kind.name == CLASS_LIST and row in self._layout.lines.doubtful:
             self._is_confirmed(
@@ -319,7 +319,7 @@ class RecordMaker:
                     plain(result),
                     *self._grid.about,
                 )
-                self._is_confirmed(ROWS, abouts, result, Sentence("{text}: not taken", result))
+                self._is_confirmed(ROWS, abouts, result, Sentence("{text}: left out", result))
             fields = self._fields(
                 row, mark, [name for name in self._kind.fields if name not in ("org_id", *DAYS)]
             )

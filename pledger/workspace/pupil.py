@@ -9,6 +9,7 @@ has to be stored. The node says which families want no optional records.
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -24,17 +25,30 @@ from pledger.i18n import say_word
 
 
 def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
-    """Return the pupils with the typed local id or class, or with all typed words in their names."""
+    """Return the pupils with the typed local id or class, or with all typed words in their names.
+
+    Accents make no difference, because few keyboards have them.
+    """
     wanted = plain_name(clean(typed))
+    words = _without_accents(wanted).split()
     return [
         pupil
         for pupil in pupils
-        if wanted
+        if words
         and (
             wanted in (plain_name(pupil.local_id), plain_name(pupil.class_name))
-            or all(word in plain_name(pupil.name) for word in wanted.split())
+            or all(word in _without_accents(plain_name(pupil.name)) for word in words)
         )
     ]
+
+
+_WITH_STROKE = str.maketrans("łøđħ\N{LATIN SMALL LETTER DOTLESS I}", "lodhi")
+"""Letters that Unicode does not split into a base and an accent."""
+
+
+def _without_accents(text: str) -> str:
+    letters = unicodedata.normalize("NFD", text).translate(_WITH_STROKE)
+    return "".join(letter for letter in letters if not unicodedata.combining(letter))
 
 
 def enrolled_by_two(pupils: Mapping[str, Pupil]) -> list[tuple[Pupil, Pupil]]:

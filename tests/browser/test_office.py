@@ -53,7 +53,7 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     browser = window.browser
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
-    for place, word in enumerate(("первая четверть", "2024/2025", "отметки от 2 до 5")):
+    for place, word in enumerate(("1 четверть", "2024/2025", "отметки от 2 до 5")):
         browser.reach(name=f"answer-{place}")
         browser.driver.switch_to.active_element.send_keys(word)
     window.press("Дальше")

@@ -171,12 +171,10 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         office.press("Check it", {"form": ("no.pdf", b"no")}, scope="showing", signed_on=TODAY)
         assert "In force since" in office.press("Sign")
         open_alena(office, "A form the family signed", "A record is wrong")
-        mark = re.findall(
-            'value="([0-9a-f]+)">Final mark or exam result: first quarter, Алгебра', office.html
-        )[0]
+        mark = re.findall('value="([0-9a-f]+)">Final mark or exam result: quarter 1, Алгебра', office.html)[0]
         wrong = {"record": mark, "reason": "wrong_fact", "signed_on": TODAY}
         text = office.press("Check it", {"form": ("wrong.pdf", b"wrong")}, **wrong)
-        assert "A record is wrong Final mark or exam result: first quarter, Алгебра, 5 (excellent)" in text
+        assert "A record is wrong Final mark or exam result: quarter 1, Алгебра, 5 (excellent)" in text
         assert "In force since" in office.press("Sign")
         open_alena(office, "A form the family signed", "Show records to another agency")
         until = (datetime.date.fromisoformat(TODAY) + datetime.timedelta(days=30)).isoformat()

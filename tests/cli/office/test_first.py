@@ -43,9 +43,9 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     code = said.partition("read this check code out:")[2].split()[0]
     node.stop()
     registrar.serve(nodes)
-    assert code in office.press("Is it granted?")
+    assert code in office.press("Do I have rights now?")
     registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
-    assert "Begin with the list" in office.press("Is it granted?")
+    assert "Begin with the list" in office.press("Do I have rights now?")
 
 
 def test_no_key_is_made_by_what_is_wrong(

@@ -297,4 +297,4 @@ def test_a_network_that_asks_to_log_in_loses_nothing(
         said = office.press("Sign 2 marks")
         assert "If this network asks you to log in" in said and "2 signed records wait" in said
     office.get("signed")
-    assert "2 records are at the node now." in office.press("Send now")
+    assert "2 records are at the server now." in office.press("Send now")

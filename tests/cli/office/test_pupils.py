@@ -111,9 +111,9 @@ def test_a_refused_record_is_not_called_signed(office: OfficeClient, node: Scrip
     fill_in(office, AWARD)
     shown = office.url
     node.answers[:] = [ProblemDocument(status=422, code="record.scope", detail="beyond the grant")]
-    assert "The node refused it." in office.press("Sign")
+    assert "The server refused it." in office.press("Sign")
     office._go("GET", shown)
-    assert "The node refused it. Nothing was recorded.\nYour rights do not cover this." in office.press(
+    assert "The server refused it. Nothing was recorded.\nYour rights do not cover this." in office.press(
         "Sign"
     )
 

@@ -10,6 +10,7 @@ import pytest
 from cli.office.office import read_preferences
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.family_slips import slips_of
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
 
@@ -56,7 +57,7 @@ def test_a_colleague_takes_over_from_the_pages(
 def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
-    """The page of the classes warns a school that has a single key."""
+    """The page of the classes warns a school with a single key, once families have slips."""
     agency, alone = offline_clerk.agency, "Your school has only one key"
 
     def ask() -> str:
@@ -65,9 +66,12 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
 
     assert "no answer from" in ask()
     nodes.serve(agency)
-    assert "has not granted your key" in ask()
+    assert "has given your key no rights" in ask()
     grant(agency, "clerk")
     assert "(yours) school-1 clerk" in ask() and alone in office.text
+    assert alone not in office.get("classes")
+    offline_clerk.type("outbox", "send")
+    slips_of(offline_clerk, "7a-01")
     assert alone in office.get("classes")
     grant(agency, "stranger", unit="school-2")
     grant(agency, "colleague", kinds=())

@@ -33,14 +33,14 @@ def test_waiting_entries_are_shown_and_sent_by_a_button(
     clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
     assert (
-        "These lists will be sent when the node" in office.text
+        "These lists will be sent when the server" in office.text
         and "clerk-roster.csv, 6 records" in office.text
     )
     said = office.press("Send now")
     assert "6 records wait" in said and "no answer from" in said and clerk.states() == ["waiting"]
     go_online(clerk, nodes)
     office.get("signed")
-    assert "6 records are at the node now" in office.press("Send now")
+    assert "6 records are at the server now" in office.press("Send now")
     assert "recorded" in office.get("signed") and clerk.states() == ["accepted"]
     assert "everything is sent" in office.get("classes")
     assert clerk.ask("outbox", "send")["recorded"] == 0
@@ -54,7 +54,7 @@ def test_a_refusal_advises_to_ask_the_registrar_and_names_no_command(
     said = office.get("classes")
     assert "Ask the registrar" in said and "pledger " not in said
     grant(clerk.agency, "clerk")
-    assert "6 records are at the node now" in office.press("Send again")
+    assert "6 records are at the server now" in office.press("Send again")
 
 
 def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) -> None:
@@ -82,7 +82,7 @@ def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
     grant(clerk.agency, "clerk")
     if is_asked:
         office.get("first/key")
-        assert "Classes" in office.press("Is it granted?")
+        assert "Classes" in office.press("Do I have rights now?")
     wait_for(lambda: clerk.states() == ["accepted"], "the outbox")
     office.close()
 
@@ -122,7 +122,7 @@ def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClie
         office.is_patient = False
         office.press("Send now")
         office.press("Lock")
-        assert "These lists will be sent when the node" in office.press("Open", passphrase=PASSPHRASE)
+        assert "These lists will be sent when the server" in office.press("Open", passphrase=PASSPHRASE)
 
 
 def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
@@ -140,9 +140,9 @@ def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeCli
     office.get("classes")
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
-        assert "Continue without the node" in office.press("Send now")
+        assert "Continue without the server" in office.press("Send now")
         office.is_patient = True
-        said = office.press("Continue without the node")
+        said = office.press("Continue without the server")
     assert "You chose to work offline" in said and "6 records wait" in said
     assert clerk.states() == ["waiting"]
 
@@ -174,12 +174,12 @@ def terms(clerk: Clerk) -> list[tuple[str, str]]:
 @pytest.mark.slow
 def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) -> None:
     text = open_list(office, "clerk-marks.csv")
-    assert "first quarter" in text and "Сказкина Алёна 5" in text
+    assert "quarter 1" in text and "Сказкина Алёна 5" in text
     text = office.press("Correct all 2", **{"field-term": "q2"})
-    assert "Сказкина Алёна: Term first quarter second quarter" in text
+    assert "Сказкина Алёна: Term quarter 1 quarter 2" in text
     assert terms(marks) == [("q1", "4"), ("q1", "5")], "nothing is signed yet"
     assert "Recorded." in office.press("Sign")
-    assert "second quarter" in office.text
+    assert "quarter 2" in office.text
     assert terms(marks) == [("q2", "4"), ("q2", "5")]
 
 
