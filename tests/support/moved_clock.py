@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from cli.commands import outbox
+from cli.commands import outbox, staff
 from cli.terminal import options, prompts
-from tests.support import family_slips
+from tests.support import family_slips, office_client
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import stopped_node
 
@@ -27,7 +27,7 @@ class MovedClock:
         time_ns, time_s, now = time.time_ns, time.time, options.now
         patch.setattr(time, "time_ns", lambda: time_ns() + self._offset_s * 10**9)
         patch.setattr(time, "time", lambda: time_s() + self._offset_s)
-        for module in (outbox, prompts, family_slips):
+        for module in (outbox, staff, prompts, family_slips, office_client):
             patch.setattr(module, "now", lambda: now() + datetime.timedelta(seconds=self._offset_s))
         self._advance(0, DAY_S + (DAY_S // 2 - int(time_s())) % DAY_S)
 
@@ -35,6 +35,12 @@ class MovedClock:
         """Let days pass. The node writes the families' requests into its log, and destroys what is due."""
         if days:
             self._advance(2 * HOUR_S, days * DAY_S - 2 * HOUR_S)
+
+    def go_to(self, day: datetime.date) -> None:
+        """Let the days pass until a later day, in UTC."""
+        days = (day - datetime.datetime.fromtimestamp(time.time(), datetime.UTC).date()).days
+        assert days >= 0
+        self.later(days)
 
     def _advance(self, *steps_s: int) -> None:
         """Let the node do its hourly work after each step, and serve it again."""

@@ -1,0 +1,14 @@
+"""Runs ``pledger`` with an office whose calendar shows 3 September 2025. Signatures have the real time."""
+
+from __future__ import annotations
+
+import runpy
+from datetime import date
+
+import pytest
+
+from cli.office.office import Office
+
+if __name__ == "__main__":
+    pytest.MonkeyPatch().setattr(Office, "today", property(lambda _: date(2025, 9, 3)))
+    runpy.run_module("cli.main", run_name="__main__")
