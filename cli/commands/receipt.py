@@ -34,7 +34,7 @@ from pledger.workspace.settings import open_workspace
 POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""
 TIMEOUT_S = 60.0
-PROOF_BYTES_MAX = 1024 * 1024
+PROOF_BYTES_MAX = 2 * 1024 * 1024
 
 
 @command(

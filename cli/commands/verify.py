@@ -41,7 +41,7 @@ PROBLEMS_SHOWN = 12
 """Most problems in the text for people. ``--json`` shows all of them."""
 BEGINNING_BYTES = 1024
 """Enough to tell which sort of file a file is."""
-PROOF_BYTES_MAX = 1024 * 1024
+PROOF_BYTES_MAX = 2 * 1024 * 1024
 POLICY_BYTES_MAX = 1024 * 1024
 
 

@@ -28,8 +28,9 @@ from typing import TypeAlias
 from ledger.crypto import KEY_BYTES, Signer, is_signature
 from ledger.errors import Malformed, VerificationError
 
-NOTE_BYTES_MAX = 256 * 1024
-"""Largest note: enough for a cosignature of some 200 bytes by each agency of the largest roster (1,000)."""
+NOTE_BYTES_MAX = 1024 * 1024
+"""Largest note. It holds an Ed25519 cosignature (some 200 bytes) by each agency of the largest roster, or
+both that and an ML-DSA-44 cosignature (some 3,400 bytes) by each of 280 agencies."""
 
 SIGNATURE_LINES_MAX = 1_100
 """Most signature lines of a note: each line may cost a signature check. Go's reader stops at 100 lines, but a
@@ -38,6 +39,9 @@ large roster needs a line of each agency."""
 LINES_KEPT = 2 * SIGNATURE_LINES_MAX
 """Size of the cache of `parse_line`: when a line is added to a log's newest notes, all their lines are read
 again."""
+
+_CACHED_LINE_CHARS = 512
+"""Longer lines are not cached: a stranger could fill the cache with lines as long as a whole note."""
 
 VKEY_CHARACTERS_MAX = 1_024
 """Longest verifier key. An Ed25519 key takes 54 characters beside the name."""
@@ -153,9 +157,12 @@ def format_line(line: SignatureLine) -> str:
     return f"{_LINE_START}{line.name} {encode_base64(line.key_id + line.signature)}"
 
 
-@lru_cache(maxsize=LINES_KEPT)
 def parse_line(text: str) -> SignatureLine:
     """Return the signature line that ``text`` states; ``text`` has no newline at the end."""
+    return _parse_short_line(text) if len(text) <= _CACHED_LINE_CHARS else _parse_line(text)
+
+
+def _parse_line(text: str) -> SignatureLine:
     if not text.startswith(_LINE_START):
         raise Malformed("{text} is not a signature line", repr(text[:40]))
     name, _, encoded = text.removeprefix(_LINE_START).partition(" ")
@@ -171,6 +178,9 @@ def parse_line(text: str) -> SignatureLine:
         signature=payload[KEY_ID_BYTES:],
         is_canonical=encode_base64(payload) == encoded,
     )
+
+
+_parse_short_line = lru_cache(maxsize=LINES_KEPT)(_parse_line)
 
 
 def format_note(text: str, lines: Iterable[str]) -> bytes:

@@ -144,7 +144,7 @@ Lines = list[tuple[str, bytes, bytes, bool]]
 
 
 def parse_note(raw: bytes) -> tuple[str, Lines]:
-    need(len(raw) <= 262144)
+    need(len(raw) <= 2**20)
     try:
         whole = raw.decode()
     except UnicodeDecodeError:
@@ -250,7 +250,7 @@ def bytes_max(path: str) -> int:
         return 256 * 65537 if "/tile/entries/" in path else 8192
     if "/evidence/" in path:
         return 4096
-    return 512 if path.endswith("/vkey") else 262144
+    return 512 if path.endswith("/vkey") else 2**20
 
 
 def branch_of(path: str) -> str:

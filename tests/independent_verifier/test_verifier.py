@@ -286,7 +286,7 @@ def test_flipped_bits_of_a_tree_are_judged_alike() -> None:
     [
         ("log/school/1/evidence/0", bytes(4096), ("verified", set())),
         ("log/school/1/evidence/0", bytes(4097), ("failed", {"tree.limit"})),
-        ("log/school/1/unexplained/0", bytes(262_145), ("failed", {"tree.limit"})),
+        pytest.param("log/school/1/unexplained/0", bytes(2**20 + 1), ("failed", {"tree.limit"}), id="1 MiB"),
         ("log/school/2/evidence/0", b"x", ("incomplete", {"log.missing"})),
         ("log/school/2/unexplained/0", b"x", ("incomplete", {"log.missing"})),
         ("log/school/", b"", ("verified", set())),

@@ -563,6 +563,13 @@ def test_a_byte_changed_in_a_cosigned_checkpoint_is_never_the_same_report() -> N
         assert report.verdict == "failed" or report.warnings
 
 
+def test_post_quantum_lines_of_89_agencies_change_no_verdict() -> None:
+    """An ML-DSA-44 cosignature has a key id of 4 bytes, a time of 8, and a signature of 2,420."""
+    line = f"— test/sport/witness {base64.b64encode(bytes(4 + 8 + 2420)).decode()}\n".encode()
+    report = certify(PINNED, lambda log: log.cosigned(AGENCIES) + 89 * line)
+    assert report.verdict == "verified"
+
+
 # The report
 
 
