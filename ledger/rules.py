@@ -195,6 +195,8 @@ _TABLE: tuple[
         "bundle",
         "the leaves do not match the root of the checkpoint",
     ),
+    ("tile.content", "log", VerificationError, "bundle", "a hash tile does not match the leaves"),
+    ("vkey.content", "log", VerificationError, "bundle", "the file vkey does not hold the log's key"),
     ("log.forked", "log", MissingData, "owner", "the log has two histories, and no certified era after them"),
     ("log.unexplained", "log", MissingData, "owner", "no node has the leaves of a signed checkpoint"),
     ("log.late_entry", "log", MissingData, "owner", "the log lacks an entry of a late branch"),

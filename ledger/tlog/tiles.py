@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ledger.errors import Malformed, VerificationError
-from ledger.tlog.merkle import HASH_BYTES, LEVEL_BITS, SIZE_MAX, HashReader, root_of
+from ledger.tlog.merkle import HASH_BYTES, LEVEL_BITS, SIZE_MAX, HashReader, root_of, subtree_of
 
 TILE_WIDTH = 1 << LEVEL_BITS
 """Hashes in a full tile, and entries in a full bundle (fixed by tlog-tiles)."""
@@ -93,6 +93,41 @@ def bundles_of(start: int, end: int) -> Iterator[Tile]:
     if start < end:
         for index in range(start // TILE_WIDTH, -(-end // TILE_WIDTH)):
             yield Tile(level=None, index=index, width=min(TILE_WIDTH, end - index * TILE_WIDTH))
+
+
+class TileBuilder:
+    """Computes the hash tiles of a growing tree from the leaf hashes of its bundles."""
+
+    def __init__(self, reader: HashReader | None = None, size: int = 0) -> None:
+        """Begin with no leaves, or after the first ``size`` leaves of ``reader``: a multiple of 256."""
+        assert size % TILE_WIDTH == 0
+        self._size = size
+        self._open: dict[int, list[bytes]] = {}
+        """The hashes of each level's partial tile."""
+        for level in range(1, size.bit_length() // LEVEL_BITS + 1):
+            index, width = divmod(size >> LEVEL_BITS * level, TILE_WIDTH)
+            if reader is not None and width:
+                self._open[level] = reader.hashes(level, index * TILE_WIDTH, width)
+
+    def add_bundle(self, hashes: Sequence[bytes]) -> list[tuple[Tile, bytes]]:
+        """Take the leaf hashes of the next bundle; return the tiles that are full now, with their bytes."""
+        assert not self._open.get(0), "only the last bundle is partial"
+        self._size += len(hashes)
+        self._open[0] = list(hashes)
+        full, level = [], 0
+        while len(self._open[level]) == TILE_WIDTH:
+            nodes = self._open.pop(level)
+            index = (self._size >> LEVEL_BITS * (level + 1)) - 1
+            full.append((Tile(level=level, index=index), b"".join(nodes)))
+            level += 1
+            self._open.setdefault(level, []).append(subtree_of(nodes))
+        return full
+
+    def partial_tiles(self) -> Iterator[tuple[Tile, bytes]]:
+        """Yield the partial tiles of the tree as it stands, with their bytes."""
+        for level, nodes in sorted(self._open.items()):
+            index = self._size >> LEVEL_BITS * (level + 1)
+            yield Tile(level=level, index=index, width=len(nodes)), b"".join(nodes)
 
 
 def encode_bundle(entries: Sequence[bytes]) -> bytes:

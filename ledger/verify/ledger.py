@@ -11,7 +11,7 @@ The verifier cannot prove that nothing newer exists: it judges only the files th
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from io import BytesIO
 from itertools import pairwise
@@ -35,7 +35,7 @@ from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
 from ledger.verify.fast_path import JudgeAhead, judge_later
 from ledger.verify.log import Scratch
 from ledger.verify.report import PROBLEMS_MAX, Level, Report
-from ledger.verify.rosters import read_rosters
+from ledger.verify.rosters import read_rosters, unchecked_signatures
 
 OTHER_LEDGER = "roster.ledger_id"
 """The rule that the files of another ledger break. The report then says nothing else about the files."""
@@ -75,6 +75,7 @@ def verify(
         progress,
         judge_ahead=judge_ahead,
         scratch=scratch,
+        reads_all=True,
     )
     for agency in agencies:
         agency.run()
@@ -95,7 +96,11 @@ def verify(
         records=public + private,
         bodies=report.count_bodies(held=public, withheld=private),
         problems=tuple(problems),
-        warnings=(*warnings, *_unread_warnings(names, rosters, agencies)),
+        warnings=(
+            *unchecked_signatures(source, rosters),
+            *warnings,
+            *_unread_warnings(names, rosters, agencies),
+        ),
     )
     return report.with_rosters(found, rosters)
 
@@ -109,18 +114,24 @@ def open_agencies(
     wanted: tuple[str, ProofTarget] | None = None,
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
+    *,
+    reads_all: bool = False,
 ) -> list[AgencyVerifier]:
     """Return a verifier for each agency that the roster versions name, in their order.
 
-    ``wanted`` is an agency and the leaf of its log that a proof is about.
+    ``wanted`` is an agency and the leaf of its log that a proof is about. With ``reads_all``, hash tiles
+    and vkeys are checked too.
     """
     names = source.names()
     places: dict[str, dict[tuple[int, str], set[int]]] = {}
+    partials: dict[str, dict[tuple[int, str], list[Tile]]] = {}
     for path in _paths(names or []):
         if isinstance(path, LogPath):
             transitions = places.setdefault(path.agency, {}).setdefault((path.era, path.branch), set())
             if version := layout.transition_version(path.file):
                 transitions.add(version)
+            if isinstance(path.file, Tile) and path.file.width < TILE_WIDTH:
+                partials.setdefault(path.agency, {}).setdefault((path.era, path.branch), []).append(path.file)
     by_hash = {roster.hash: roster for roster in rosters}
     return [
         AgencyVerifier(
@@ -134,6 +145,7 @@ def open_agencies(
             scratch=scratch,
             places=None if names is None else places.get(agency, {}),
             wanted=wanted[1] if wanted and wanted[0] == agency else None,
+            partials=partials.get(agency, {}) if reads_all else None,
         )
         for agency, membership in members_of(rosters).items()
     ]
@@ -205,31 +217,6 @@ def _unread_warnings(names: list[str], rosters: list[Roster], agencies: list[Age
     read |= {path for agency in agencies for path in agency.paths_read}
     for version in range(1, len(rosters) + 2):
         read |= {format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)}
-    unread = [
-        name for name in names if not (name in read or _is_unneeded(name) or _is_outdated_bundle(name, read))
-    ]
+    unread = [name for name in names if name not in read and not name.endswith("/")]
     more = [f"{len(unread) - PROBLEMS_MAX} more files were not read"] if len(unread) > PROBLEMS_MAX else []
     return [Sentence("{name} was not read", repr(name[:200])) for name in unread[:PROBLEMS_MAX]] + more
-
-
-def _is_outdated_bundle(name: str, read: Collection[str]) -> bool:
-    """Return whether ``name`` is an old, partly filled bundle of leaves, and a longer version was read.
-
-    Published trees keep some old bundles.
-    """
-    base, is_partial, width = name.rpartition(".p/")
-    if not is_partial or not width.isdecimal():
-        return False
-    return base in read or any(f"{base}.p/{wider}" in read for wider in range(int(width) + 1, TILE_WIDTH))
-
-
-def _is_unneeded(name: str) -> bool:
-    """Return whether the verifier does not need a file: a folder, a hash tile or a vkey.
-
-    All leaves are in hand, so hash tiles prove nothing more.
-    """
-    with suppress(Malformed):
-        match parse_tree_path(name):
-            case LogPath(file=Tile(level=int())) | LogPath(file="vkey"):
-                return True
-    return name.endswith("/")

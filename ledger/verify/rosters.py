@@ -5,12 +5,26 @@ Code that only needs the roster imports this module, and none of the modules tha
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+
 from ledger.errors import LedgerError, Malformed, MissingData, Violation
 from ledger.governance.roster import Roster, check_chain, check_first, check_next, parse_roster, roster_hash
 from ledger.log import layout
 from ledger.log.layout import RosterPath, Source, read_file
+from ledger.origin import recovery_key_name, root_key_name
 from ledger.rules import violation
 from ledger.sentence import Sentence
+from ledger.tlog.note import (
+    KeyName,
+    Note,
+    NoteVerifier,
+    SignatureLine,
+    is_signed,
+    named,
+    parse_note,
+    verifier_of,
+)
 
 
 def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
@@ -55,6 +69,31 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
         rosters.append(judged)
         former.update(judged.agencies)
     return rosters, []
+
+
+def unchecked_signatures(source: Source, rosters: Sequence[Roster]) -> Iterator[str]:
+    """Yield a warning for each version whose note has a bad line, or a line by an unknown key."""
+    for before, roster in zip([*rosters[:1], *rosters], rosters, strict=False):
+        keys = [
+            (root_key_name(roster.ledger, agency), key)
+            for version in (before, roster)
+            for agency, key in version.agencies.items()
+        ]
+        keys += [
+            (recovery_key_name(roster.ledger), version.recovery_key)
+            for version in (before, roster)
+            if version.recovery_key is not None
+        ]
+        known = named(verifier_of(name, key) for name, key in keys)
+        with suppress(LedgerError):  # `read_rosters` has read this file, and judged it
+            signed = parse_note(read_file(source, RosterPath(roster.version, is_note=True)) or b"")
+            if any(not _is_good(signed, line, known) for line in signed.lines):
+                yield Sentence("roster/{version}.note has a signature that does not count", roster.version)
+
+
+def _is_good(signed: Note, line: SignatureLine, known: Mapping[KeyName, NoteVerifier]) -> bool:
+    key = known.get((line.name, line.key_id))
+    return key is not None and is_signed(Note(text=signed.text, lines=(line,)), key)
 
 
 def _judge_roster(

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import base64
 from typing import Any
 
 from tests.independent_verifier.formats import (
     Bad,
     Files,
+    H,
     Lines,
     has_cosigned,
     need,
@@ -117,6 +119,22 @@ class BranchVerifier:
         self.is_whole, card = whole, self.card
         for name, claim in claims.items():
             self._check(name, claim, card, whole)
+        if self.is_proven:
+            self._check_derived(card["log_key"])
+
+    def _check_derived(self, log_key: bytes) -> None:
+        """Section 12, step 6."""
+        key_id = H(self.origin.encode() + b"\n\1" + log_key)[:4].hex()
+        vkey = f"{self.origin}+{key_id}+".encode() + base64.b64encode(b"\1" + log_key) + b"\n"
+        if self.read("vkey") not in (None, vkey):
+            self.problems.add(("vkey.content", None))
+        level, hashes = 0, self.state.hashes
+        while hashes:
+            tiles = [hashes[start : start + 256] for start in range(0, len(hashes), 256)]
+            for index, tile in enumerate(tiles):
+                if self.read(tile_path(level, index, len(tile))) not in (None, b"".join(tile)):
+                    self.problems.add(("tile.content", None))
+            level, hashes = level + 1, [root_of(tile) for tile in tiles if len(tile) == 256]
 
     def _read_leaves(self, size: int) -> bool:
         self.whos[0] = self.state.who

@@ -17,11 +17,14 @@ import pytest
 
 from cli.commands.demo import AGENCIES, RUSSIA
 from cli.samples.pupil import read_pupil
+from ledger.verify.ledger import verify
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import CLOSE, open_portfolio
 from tests.browser.test_family_with_node import open_first
+from tests.independent_verifier import verifier as second_verifier
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.canaries import found_in
+from tests.support.memory_ledger import MemorySource
 from tests.support.office_client import OfficeClient
 from tests.support.operator_commands import ask
 
@@ -159,6 +162,22 @@ def test_its_office_and_workspaces_record_lists_afterwards(demo: dict[str, Any])
     assert "10 records are now in the ledger." in demo["signed"]
     homes = ("district-clerk", "district-clerk-2", "sport-clerk", "centre-clerk")
     assert demo["recorded"] == dict.fromkeys(homes, 3)
+
+
+def test_no_file_of_the_dossier_can_change_unseen(demo: dict[str, Any]) -> None:
+    """A changed byte changes the verdict, on which both verifiers agree, or a new note names its file."""
+    with zipfile.ZipFile(demo["dossier"]) as dossier:
+        files = {name: dossier.read(name) for name in dossier.namelist()}
+    ledger_id = bytes.fromhex(demo["ledger_id"])
+    known = set(verify(MemorySource(files), ledger_id).warnings)
+    for name, data in files.items():
+        at = len(data) * 3 // 4
+        changed = files | {name: data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]}
+        report = verify(MemorySource(changed), ledger_id)
+        assert report.verdict != "verified" or any(name in text for text in set(report.warnings) - known), (
+            name
+        )
+        assert second_verifier.verify(changed, ledger_id)["verdict"] == report.verdict, name
 
 
 def test_the_dossier_verifies_and_names_each_log(demo: dict[str, Any]) -> None:
