@@ -34,6 +34,7 @@ from ledger.verify import report
 from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
 from ledger.verify.fast_path import JudgeAhead, judge_later
 from ledger.verify.log import Scratch
+from ledger.verify.references import outdated_logs
 from ledger.verify.report import PROBLEMS_MAX, Level, Report
 from ledger.verify.rosters import read_rosters, unchecked_signatures
 
@@ -87,6 +88,7 @@ def verify(
         agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
+    problems += outdated_logs(agencies, cards, witnesses)
     logs = [log for agency in agencies for log in agency.mains]
     public, private = sum(log.records_public for log in logs), sum(log.records_private for log in logs)
     found = Report(

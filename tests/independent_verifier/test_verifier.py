@@ -166,7 +166,8 @@ def test_both_name_the_rule_that_an_attack_on_a_log_breaks(case: Attack) -> None
     problems = agreed(log.world.tree(), log.world.ledger_id)["problems"]
     fault = "bundle" if case.rule == "adopt.undecided" else "owner"
     assert (case.rule, "test/district/1", len(log.leaves) - 1, fault) in problems
-    assert {code for code, *_ in problems} <= {case.rule} | case.also
+    invented_pin = {"log.missing"} if case.rule == "adopt.cards" else set()
+    assert {code for code, *_ in problems} <= {case.rule} | case.also | invented_pin
 
 
 @pytest.mark.parametrize(("roots", "refused"), [(["root 2"], [3]), (["root 2", "sport root"], [3, 4])])

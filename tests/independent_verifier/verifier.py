@@ -113,7 +113,29 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
         for code, log, index, is_signed in agent.found:
             fault = "owner" if code in OWNERS and is_signed else "bundle"
             problems.append((code, log, index, fault))  # type: ignore[arg-type]
+    problems += [("log.missing", origin, None, "bundle") for origin in outdated(agents, versions, cards)]  # type: ignore[misc]
     return report(problems, [log for agent in agents for log in agent.lines()])
+
+
+def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards: Any) -> set[str]:
+    """Return the origins of the logs that are out of date."""
+    logs = {
+        agent.agency: agent.log for agent in agents if agent.log and agent.agency in versions[-1]["roots"]
+    }
+    found = set()
+    for name, outdated_log in logs.items():
+        prefix = f"{versions[0]['ledger']}/{name}/"
+        keys = [card["witness_key"] for card in cards.values() if card["origin"].startswith(prefix)]
+        key_ids = {H(f"{prefix}witness\n\4".encode() + key)[:4] for key in keys}
+        for log in logs.values():
+            who = log.state.who
+            pin = who.adopt["cards"].get(name) if who.adopt else None
+            if pin and pin[1] not in cards and who.roster["roots"][name] == versions[-1]["roots"][name]:
+                found.add(outdated_log.origin)
+            lines = [line for (_, lines), _ in log.good for line in lines if line[0] == f"{prefix}witness"]
+            if any(len(line[1]) == 76 and line[1][:4] not in key_ids for line in lines):
+                found.add(outdated_log.origin)
+    return found
 
 
 def folded(name: str) -> str:
