@@ -79,6 +79,13 @@ _TABLE: tuple[
     ),
     ("bundle.form", "log", Malformed, "bundle", "an entry bundle is not well formed"),
     # a leaf alone
+    (
+        "leaf.version",
+        "leaf",
+        MissingData,
+        "bundle",
+        "the leaf has a later format version than this program knows",
+    ),
     ("leaf.form", "leaf", Malformed, "owner", "a leaf is not canonical, or exceeds a limit"),
     ("entry.root", "leaf", VerificationError, "owner", "the public records do not match the signed root"),
     ("entry.signature", "leaf", VerificationError, "owner", "the entry's signature does not verify"),

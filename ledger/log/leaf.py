@@ -72,6 +72,14 @@ def parse_leaf(raw: bytes) -> Leaf:
     return _checked_leaf(raw, prev, hour, entry_of(entry))
 
 
+def later_version(raw: bytes) -> int | None:
+    """Return the format version of a leaf that a later program has written; None for any other bytes.
+
+    Every version begins as a list of at most 15 items whose first item is the version, below 128.
+    """
+    return raw[1] if len(raw) > 1 and 0x91 <= raw[0] <= 0x9F and VERSION < raw[1] <= 0x7F else None
+
+
 def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
     """Build a `Leaf`; raise `Malformed` for a wrong link length, hour or number of public records."""
     if len(prev) != 32 or hour > HOUR_MAX:

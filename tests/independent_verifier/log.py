@@ -161,6 +161,7 @@ class LogPrefix:
         self.head, self.hour, self.seen, self.undecided = ledger_id, 0, set(), False  # type: ignore[var-annotated]
         self.who = Writers((), (), {}, {})
         self.undecided_at: int | None = None
+        self.undecided_rule = "adopt.undecided"
         self.hashes: list[bytes] = []
         self.era = int(origin.split("/")[2])
         self.kept: Head | None = None
@@ -172,6 +173,7 @@ class LogPrefix:
         new = LogPrefix(self.ledger_id, origin, self.rosters)
         new.head, new.hour, new.seen, new.undecided = self.head, self.hour, set(self.seen), self.undecided
         new.who, new.kept, new.undecided_at = self.who, kept, 0 if self.undecided else None
+        new.undecided_rule = self.undecided_rule
         return new
 
     def copy(self) -> LogPrefix:
@@ -186,6 +188,10 @@ class LogPrefix:
         except Bad:
             leaf = None
         found = self.judge_leaf(leaf, H(b"\0" + raw))
+        if len(raw) > 1 and 0x91 <= raw[0] <= 0x9F and 2 <= raw[1] <= 0x7F:
+            self.undecided_rule = self.undecided_rule if self.undecided else "leaf.version"
+            self._stop(len(self.hashes) - 1)
+            found = found - {"leaf.form"} | {"leaf.version"}
         return found, leaf
 
     @property
@@ -260,7 +266,7 @@ class LogPrefix:
         adopts = [record for record in records if record["kind"] == "roster.adopt"]
         unknown = any(adopt["hash"] not in self.rosters for adopt in adopts)
         if self.undecided or (i == 0 and unknown):
-            found.add("adopt.undecided")
+            found.add(self.undecided_rule)
             self._stop(i)
             return
         roster = self.rosters[adopts[0]["hash"]] if i == 0 and adopts else self.who.roster

@@ -165,7 +165,7 @@ class BranchVerifier:
             return
         if card is None:
             if self.state.hashes or whole:
-                code = "adopt.undecided" if self.state.undecided else "checkpoint.signature"
+                code = self.state.undecided_rule if self.state.undecided else "checkpoint.signature"
                 self.problems.add((code, None))
             return
         try:

@@ -33,7 +33,7 @@ from tests.independent_verifier.tree import BranchVerifier
 
 UNDECIDED = words(
     "roster.missing log.missing log.level adopt.undecided reconcile.missing reconcile.limit log.forked "
-    "log.unexplained log.late_entry"
+    "log.unexplained log.late_entry leaf.version"
 )
 OWNERS = words(
     "leaf.form entry.root entry.signature leaf.prev leaf.hour entry.ledger entry.agency entry.repeated "
@@ -133,7 +133,7 @@ def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards:
             if pin and pin[1] not in cards and who.roster["roots"][name] == versions[-1]["roots"][name]:
                 found.add(outdated_log.origin)
             lines = [line for (_, lines), _ in log.good for line in lines if line[0] == f"{prefix}witness"]
-            if any(len(line[1]) == 76 and line[1][:4] not in key_ids for line in lines):
+            if any(len(signature) == 72 and key_id not in key_ids for _, key_id, signature, _ in lines):
                 found.add(outdated_log.origin)
     return found
 
