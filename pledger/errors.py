@@ -51,6 +51,10 @@ class TooFewSignatures(VerificationError):
     """A roster cannot be installed, because signatures are missing."""
 
 
+class Rewritten(VerificationError):
+    """An agency has signed two histories of its log. The files are evidence, and must not be thrown away."""
+
+
 class DamagedWorkspace(StoreError):
     """The database of a workspace has content that this program did not write with this staff key."""
 

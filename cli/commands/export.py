@@ -1,21 +1,21 @@
 """``pledger export`` copies every log into a single file, or into a folder that each run brings up to date.
 
-The command copies without checking. Readers of the copy verify it.
+The command compares the histories that it meets, but does not judge the entries. Readers of the copy do.
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
-from itertools import takewhile
+from dataclasses import dataclass
+from itertools import combinations, takewhile
 from pathlib import Path
 
 import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command
-from ledger.errors import MissingData, VerificationError
+from ledger.errors import MissingData
 from ledger.governance.roster import Roster, parse_roster
 from ledger.log.layout import (
     PIECES_MAX,
@@ -28,15 +28,16 @@ from ledger.log.layout import (
     read_file,
 )
 from ledger.origin import Origin
-from ledger.tlog import note
-from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
+from ledger.sentence import joined
 from ledger.verify.rosters import read_rosters
 from pledger.base.system import as_typed
 from pledger.dossier import archive
 from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.archive import eras_of
+from pledger.dossier.histories import StoredBranch, read_branch, read_branches, two_histories
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import branches_in
+from pledger.errors import Rewritten
 
 
 class _CombinedSource:
@@ -101,6 +102,9 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
 
     A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
     a schedule. Any web server or object store can serve that folder; pledger verify takes its address.
+
+    The command fails if two sources, or a source and the folder, have different histories of a log. The
+    folder then keeps both.
     """
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
     write = _write_dossier if is_dossier else _write_folder
@@ -125,7 +129,10 @@ def _write_dossier(gathered: _GatheredLogs, target: str, step: Progress) -> tupl
 
 def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
     """Copy the files that a folder lacks; return what was written, for ``--json`` and in words."""
-    count = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
+    result = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
+    if result.rewrites:
+        raise Rewritten("{problem}. Both are kept in {folder}", joined("; ", result.rewrites), target)
+    count = result.files
     return {
         "published": target,
         "new_files": count,
@@ -160,34 +167,36 @@ def _choose_sources(
     """Return for each agency the source that has most of its log.
 
     A later era counts more than a longer log; after that, the source with more branches and evidence wins.
-    Raises `VerificationError` if two sources contradict each other. Only the newest era is compared, because
-    the dossier contains earlier forks as evidence.
+    Raises `Rewritten` if two sources have histories of any era that the chosen source does not both have.
     """
     chosen: dict[str, Source] = {}
     for agency in agencies:
         first = Origin(rosters[0].ledger, agency)
-        eras = [eras_of(source, first, rosters) for source in sources]
-        newest = max(origins_of_source[-1].era for origins_of_source in eras)
-        seen: dict[int, Checkpoint] = {}
-        best = (0, -1)
-        for source, origins in zip(sources, eras, strict=True):
-            checkpoint = _read_checkpoint(source, replace(first, era=newest))
-            if checkpoint is None:
-                continue
-            same_size = seen.setdefault(checkpoint.size, checkpoint)
-            if same_size.root != checkpoint.root:
-                raise VerificationError(
-                    "{origin}: two checkpoints of size {size}, with roots {root} and {other_root}: the log "
-                    "has forked; export each node separately",
-                    checkpoint.origin,
-                    checkpoint.size,
-                    same_size.root.hex(),
-                    checkpoint.root.hex(),
-                )
-            fork_pieces = sum(_count_fork_files(source, origin) for origin in origins)
-            if (checkpoint.size, fork_pieces) > best:
-                chosen[agency], best = source, (checkpoint.size, fork_pieces)
+        eras = sorted({origin for source in sources for origin in eras_of(source, first, rosters)})
+        newest = [branch for source in sources if (branch := read_branch(source, eras[-1]))]
+        if newest:
+            chosen[agency] = max(newest, key=lambda branch: _rank(branch, eras)).source
+            for origin in eras if len(sources) > 1 else ():
+                _check_one_history(sources, chosen[agency], origin)
     return chosen
+
+
+def _rank(newest: StoredBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
+    """Return how much of a log the source of its ``newest`` era has."""
+    return newest.checkpoint.size, sum(_count_fork_files(newest.source, origin) for origin in eras)
+
+
+def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin) -> None:
+    """Raise `Rewritten` if two checkpoints of an era contradict each other, and ``chosen`` lacks one."""
+    branches = {branch.checkpoint: branch for source in sources for branch in read_branches(source, origin)}
+    exported = read_branches(chosen, origin)
+    for pair in combinations(branches.values(), 2):
+        if pair[0].contradicts(pair[1]) and any(
+            all(held.contradicts(branch) for held in exported) for branch in pair
+        ):
+            raise Rewritten(
+                "{problem}. Export both sources into one folder, one after the other", two_histories(*pair)
+            )
 
 
 def _count_fork_files(source: Source, origin: Origin) -> int:
@@ -206,12 +215,6 @@ def _with_progress(members: Iterator[tuple[str, bytes]], step: Progress) -> Iter
     for number, member in enumerate(members, start=1):
         step("files", number, number)
         yield member
-
-
-def _read_checkpoint(source: Source, origin: Origin) -> Checkpoint | None:
-    """Return the checkpoint (size and root) that a source has for the log ``origin``, or None."""
-    raw = read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
-    return None if raw is None else parse_checkpoint(note.parse_note(raw).text)
 
 
 COMMANDS = [export]

@@ -15,7 +15,7 @@ from stat import S_ISREG
 from typing import TypeVar
 
 from ledger.errors import Malformed, MissingData
-from ledger.log.layout import Source
+from ledger.log.layout import BranchLister, Source, is_branch
 from ledger.origin import Origin
 from pledger.client.http_client import HttpClient
 from pledger.dossier import archive
@@ -61,6 +61,12 @@ class DirectorySource:
             base = Path(folder).relative_to(self._path)
             names += [(base / file).as_posix() for file in files]
         return sorted(names)
+
+    def branches(self, origin: Origin) -> list[str]:
+        """Return the names of a forked log's branches, without listing the whole tree."""
+        return sorted(
+            path.name for path in self._path.glob(f"{origin.path}/branch/*") if is_branch(path.name)
+        )
 
 
 class ZipSource:
@@ -136,7 +142,7 @@ class HttpSource:
 
 def branches_in(source: Source, origin: Origin) -> list[str]:
     """Return the names of a forked log's side branches, as far as ``source`` can list them."""
-    if isinstance(source, HttpSource):
+    if isinstance(source, BranchLister):
         return source.branches(origin)
     return list(archive.listed_branches(source, origin))
 

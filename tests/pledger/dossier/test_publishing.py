@@ -14,11 +14,14 @@ from uuid import uuid4
 import fsspec
 import pytest
 
+from ledger.errors import VerificationError
 from ledger.log.layout import Source
+from ledger.tlog.merkle import leaf_hash
 from ledger.verify.ledger import quiet, verify
 from ledger.verify.report import Report
 from pledger.dossier.addresses import open_source
 from pledger.dossier.publishing import publish
+from pledger.dossier.sources import branches_in
 from tests.support.big_log import fill
 from tests.support.forked_logs import forked
 from tests.support.memory_ledger import MemorySource, World
@@ -63,7 +66,7 @@ def _bucket() -> Iterator[str]:
 
 
 def put(world: World, place: str) -> int:
-    return publish(MemorySource(world.tree()), world.ledger_id, lambda _: [], place, quiet)
+    return publish(MemorySource(world.tree()), world.ledger_id, lambda _: [], place, quiet).files
 
 
 def judged(world: World, place: str) -> Report:
@@ -123,13 +126,54 @@ def test_half_a_file_of_an_interrupted_copy_is_written_again(tmp_path: Path) -> 
     assert judged(grown(1100), place).verdict == "verified"
 
 
-def test_a_forked_log_that_another_node_publishes_is_no_mixture(tmp_path: Path) -> None:
-    """Each node treats the history that it met first as the main branch, so equal names differ."""
-    for log in (logs := forked([3, 3], shared=2)):
-        log.world.logs["district"] = log
-        publish(MemorySource(log.world.tree()), log.world.ledger_id, lambda _: [], str(tmp_path), quiet)
-    report = judged(logs[0].world, str(tmp_path))
-    assert report.verdict == "verified", report.problems
+@pytest.mark.parametrize("parts", [[3, 3], [1, 4], [4, 1]])
+def test_a_copy_keeps_both_histories_of_a_rewritten_log(parts: list[int], place: str) -> None:
+    """The copy then convicts the agency, however often the new history is published."""
+    old, new = forked(parts, shared=2)
+    world, rewrites = old.world, []
+    for log in (old, new, new):
+        world.logs["district"] = log
+        rewrites.append(
+            publish(MemorySource(world.tree()), world.ledger_id, lambda _: [], place, quiet).rewrites
+        )
+    assert [len(found) for found in rewrites] == [0, 1, 1]
+    report = judged(world, place)
+    assert {problem.code for problem in report.problems} == {"log.forked"} and report.warnings == ()
+    assert old.state.tree.root() in {log.root for log in report.logs}
+
+
+def test_a_fork_that_the_source_shows_openly_is_no_rewrite(tmp_path: Path) -> None:
+    """Each node treats the history that it met first as the main branch."""
+    one, other = forked([3, 3], shared=2)
+    world = one.world
+    for main, side in ((one, other), (other, one)):
+        world.logs["district"] = main
+        source = MemorySource(world.tree() | side.files(branch=leaf_hash(side.leaves[4])))
+        result = publish(source, world.ledger_id, partial(branches_in, source), str(tmp_path), quiet)
+    assert (result.files, result.rewrites) == (0, [])
+
+
+@pytest.mark.parametrize("file", ["checkpoint", "tile/entries/003.p/44"])
+def test_a_false_source_does_not_spoil_the_copy(file: str, tmp_path: Path) -> None:
+    put(grown(800), str(tmp_path))
+    files, path = grown(810).tree(), f"log/{AGENCY}/1/{file}"
+    files[path] = files[path][:-10] + (b"A" if files[path][-10:-9] != b"A" else b"B") + files[path][-9:]
+    with pytest.raises(VerificationError):
+        publish(MemorySource(files), grown(810).ledger_id, lambda _: [], str(tmp_path), quiet)
+    assert judged(grown(800), str(tmp_path)).entries == 802
+    put(grown(810), str(tmp_path))
+    assert judged(grown(810), str(tmp_path)).verdict == "verified"
+
+
+def test_a_rival_roster_replaces_nothing(tmp_path: Path) -> None:
+    first, second = World((AGENCY,)), World((AGENCY,))
+    first.next_roster(first.root_names, last_write_day=30_000)
+    second.next_roster(second.root_names, last_write_day=30_001)
+    put(first, str(tmp_path))
+    with pytest.raises(VerificationError, match="another roster"):
+        put(second, str(tmp_path))
+    assert (tmp_path / "roster/2.json").read_bytes() == first.roster.raw
+    assert (tmp_path / "rivals/2.json").read_bytes() == second.roster.raw
 
 
 class FailingSource:

@@ -1,0 +1,34 @@
+"""``pledger export`` fails on two histories of a log, and loses neither."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.operator_commands import ask, say
+from tests.support.rewrites import folder_with, rewritten
+
+
+def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) -> None:
+    ledger_id, before, after = rewritten()
+    copy, checkpoint = tmp_path / "newspaper", "log/district/1/checkpoint"
+    say("export", "--from", folder_with(before, tmp_path / "before"), "-o", copy)
+    assert "two histories" in say(
+        "export", "--from", folder_with(after, tmp_path / "after"), "-o", copy, code=1
+    )
+    assert (copy / checkpoint).read_bytes() == before[checkpoint]
+    report = ask("verify", copy, "--ledger", ledger_id.hex(), code=3)
+    assert {(problem["code"], problem["fault"]) for problem in report["problems"]} == {
+        ("log.forked", "owner")
+    }
+
+
+@pytest.mark.parametrize(
+    ("removed", "added", "code"), [(1, 1, 1), (1, 2, 1), (2, 1, 1), (0, 2, 0), (2, 0, 0)]
+)
+def test_two_sources_are_compared_at_any_sizes(removed: int, added: int, code: int, tmp_path: Path) -> None:
+    _, before, after = rewritten(removed, added)
+    one, other = folder_with(before, tmp_path / "one"), folder_with(after, tmp_path / "other")
+    say("export", "--from", one, "--from", other, "-o", tmp_path / "dossier.zip", code=code)
+    assert (tmp_path / "dossier.zip").exists() == (code == 0)
