@@ -27,6 +27,7 @@ from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.messages import Procedure
 from pledger.workspace.database import DATABASE_FILE
+from pledger.workspace.due_receipts import note_certified
 from pledger.workspace.outbox import entry_named
 from pledger.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
 from pledger.workspace.settings import open_workspace
@@ -70,6 +71,8 @@ def wait(
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
     replace_file(target, place.receipt, mode=PUBLIC_MODE)
+    if place.is_certified and (home / DATABASE_FILE).exists():
+        note_certified(home)
     output.show(_receipt_value(place, entry_id, target), *_receipt_lines(place, roster, target))
     if not place.is_certified and len(roster.agencies) > 1:
         output.finish(output.INCOMPLETE)
