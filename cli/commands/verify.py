@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
+from cli.terminal.ledger_verdict import Demands, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, command, home_option
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -25,14 +27,14 @@ from ledger.forks.evidence import is_evidence
 from ledger.records.credential import is_award
 from ledger.sentence import Sentence, joined
 from ledger.verify.award import open_award
+from ledger.verify.changes import Change
 from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
 from pledger.base.files import read_file
-from pledger.base.workers import judging_ahead, judging_on, verify_many
+from pledger.base.workers import verify_many
 from pledger.dossier.addresses import is_address, open_source
-from pledger.dossier.audit import verify_place
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated, translated_under
 from pledger.protocol.invitation import is_invitation
@@ -73,6 +75,12 @@ POLICY_BYTES_MAX = 1024 * 1024
     help="Let the cluster of this Dask scheduler check signatures. It must be your own: its answers are "
     "trusted, and it can run code here.",
 )
+@click.option(
+    "--since",
+    type=click.Path(exists=True),
+    metavar="OLD",
+    help="An earlier dossier or folder: prove that every log continues it, and say what was added.",
+)
 @home_option
 def verify(
     target: str | None,
@@ -81,6 +89,7 @@ def verify(
     keys: str | None,
     level: Level,
     dask: str | None,
+    since: str | None,
     home: Path,
 ) -> None:
     """Verify a whole ledger: your own, that of an invitation, or a dossier, folder or node. Needs no
@@ -105,6 +114,10 @@ def verify(
     if target is not None and data is not None:
         if dask is not None:
             raise Usage("a proof is one signature: no cluster is needed")
+        if since is not None:
+            raise Usage(
+                "--since, --witnesses and --report are for a whole ledger, and {target} is none", target
+            )
         _verify_single(target, data, other, trust, keys or url, level)
         return
     if (place := target or url) is None:
@@ -112,7 +125,8 @@ def verify(
     if keys is not None or other is not None:
         raise Usage("--keys is only for a proof, and {target} is not a proof", place)
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
-    _show_verdict(place, _verify_logs(place, trust.ledger_id, level, dask), trust, notes)
+    outcome = verify_ledger(place, trust.ledger_id, Demands(level=level, since=since), dask)
+    _show_verdict(place, outcome.audit.report, trust, notes, outcome.added)
 
 
 def _verify_single(
@@ -146,21 +160,30 @@ def _show_file(target: str, what: str, *notes: str) -> None:
     output.show(value, f"{verdict}: {target}", translated(what), *notes)
 
 
-def _show_verdict(target: str, report: Report, trust: TrustAnchor, notes: Sequence[str] = ()) -> None:
+def _show_verdict(
+    target: str,
+    report: Report,
+    trust: TrustAnchor,
+    notes: Sequence[str] = (),
+    added: Sequence[Change] | None = None,
+) -> None:
     """Print a report with its limits, and end the program with the exit code for its verdict."""
     report = trust.applied_to(report)
-    _show_report(target, report.value(), [*notes, *trust.limits(report.founders)])
+    value = report.value()
+    if added is not None:
+        value["added"] = [asdict(change) for change in added]
+    _show_report(target, value, [*_added_lines(added), *notes, *trust.limits(report.founders)])
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
-def _verify_logs(target: str, ledger_id: bytes, level: Level, dask: str | None) -> Report:
-    """Verify the logs at ``target``, and return the report.
-
-    All cores of this machine work on the signatures, or the Dask cluster at the address ``dask``.
-    """
-    judging = judging_ahead() if dask is None else judging_on(dask)
-    with judging as judge_ahead, output.progress() as step:  # processes are forked before threads
-        return verify_place(target, ledger_id, level, progress=step, judge_ahead=judge_ahead)
+def _added_lines(added: Sequence[Change] | None) -> list[str]:
+    """Return the lines about the comparison with an earlier dossier, if the ledger continues one."""
+    if added is None:
+        return []
+    if not added:
+        return [say("Every log continues the earlier dossier. Nothing was added.")]
+    lines = [f"  {translated(change.text)}" for change in added]
+    return [say("Every log continues the earlier dossier. Added since:"), *lines]
 
 
 def _read_single(target: str) -> bytes | None:

@@ -11,10 +11,12 @@ The verifier cannot prove that nothing newer exists: it judges only the files th
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from io import BytesIO
 from itertools import pairwise
+from typing import Any
 
 from ledger.crypto import VerifyMany, verify_many
 from ledger.errors import Malformed, Violation
@@ -26,7 +28,7 @@ from ledger.governance.roster import (
 from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, RosterPath, Source, format_tree_path, parse_tree_path
 from ledger.log.state import open_log
-from ledger.origin import Origin
+from ledger.origin import Head, Origin
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from ledger.tlog.tiles import TILE_WIDTH, Tile
@@ -35,7 +37,7 @@ from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
 from ledger.verify.fast_path import JudgeAhead, judge_later
 from ledger.verify.log import Scratch
 from ledger.verify.references import outdated_logs
-from ledger.verify.report import PROBLEMS_MAX, Level, Report
+from ledger.verify.report import PROBLEMS_MAX, Level, LogProblem, Report
 from ledger.verify.rosters import read_rosters, unchecked_signatures
 
 OTHER_LEDGER = "roster.ledger_id"
@@ -46,7 +48,21 @@ def quiet(origin: str, done: int, size: int) -> None:
     """Ignore a progress report: the default callback of `verify`."""
 
 
-def verify(
+@dataclass(frozen=True, slots=True)
+class Audit:
+    """A report, with the rosters and the verifiers of the agencies, which can answer further questions."""
+
+    report: Report
+    rosters: Sequence[Roster] = ()
+    agencies: Sequence[AgencyVerifier] = ()
+
+
+def verify(source: Source, ledger_id: bytes, **options: Any) -> Report:
+    """Verify a ledger's published files in ``source``, and return the report of `audit`."""
+    return audit(source, ledger_id, **options).report
+
+
+def audit(
     source: Source,
     ledger_id: bytes,
     *,
@@ -55,16 +71,18 @@ def verify(
     progress: Progress = quiet,
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
-) -> Report:
-    """Verify all rosters and logs among a ledger's published files in ``source``, and return the report.
+    compared: Mapping[str, Collection[Head]] | None = None,
+) -> Audit:
+    """Verify all rosters and logs among a ledger's published files in ``source``.
 
     ``ledger_id`` is the hash of roster version 1. At the ``level`` ``certified``, each log must also be
     certified to its end. The same input and options give the same report, with any ``check_signatures`` and
-    ``judge_ahead``. If ``scratch`` opens a real file, memory hardly grows with the logs.
+    ``judge_ahead``. If ``scratch`` opens a real file, memory hardly grows with the logs. ``compared`` has
+    states by agency, at whose sizes the verifiers remember their roots.
     """
     rosters, violations = read_rosters(source, ledger_id)
     if violations and violations[0].rule.name == OTHER_LEDGER:
-        return report.problem_report(ledger_id, OTHER_LEDGER, violations[0].detail)
+        return Audit(report.problem_report(ledger_id, OTHER_LEDGER, violations[0].detail))
     names = source.names() or []
     violations += _later_versions(names, rosters) if not violations else []
     problems = report.problems_of("", [*_name_violations(names), *violations])
@@ -79,32 +97,36 @@ def verify(
         reads_all=True,
     )
     for agency in agencies:
-        agency.run()
+        agency.run(compared.get(agency.agency, ()) if compared else ())
     cards = cards_of(agencies)
     witnesses = witnesses_of(cards.values())
-    warnings: list[str] = []
+    warnings = list(unchecked_signatures(source, rosters))
     for agency in agencies:
         agency.certify(cards)
         agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
     problems += outdated_logs(agencies, cards, witnesses)
+    warnings += _unread_warnings(names, rosters, agencies)
+    return Audit(
+        report.with_rosters(_report(ledger_id, agencies, problems, warnings), rosters), rosters, agencies
+    )
+
+
+def _report(
+    ledger_id: bytes, agencies: Sequence[AgencyVerifier], problems: list[LogProblem], warnings: list[str]
+) -> Report:
     logs = [log for agency in agencies for log in agency.mains]
     public, private = sum(log.records_public for log in logs), sum(log.records_private for log in logs)
-    found = Report(
+    return Report(
         ledger_id=ledger_id,
         logs=tuple(line for agency in agencies for line in agency.reports()),
         entries=sum(log.state.size for log in logs),
         records=public + private,
         bodies=report.count_bodies(held=public, withheld=private),
         problems=tuple(problems),
-        warnings=(
-            *unchecked_signatures(source, rosters),
-            *warnings,
-            *_unread_warnings(names, rosters, agencies),
-        ),
+        warnings=tuple(warnings),
     )
-    return report.with_rosters(found, rosters)
 
 
 def open_agencies(

@@ -1,0 +1,83 @@
+"""Verifies a whole ledger for ``pledger verify``, with what its options demand beyond the files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+
+from cli.terminal import output
+from ledger.errors import VerificationError
+from ledger.verify.changes import Change, audited_counts, log_changes, roster_changes
+from ledger.verify.ledger import Audit
+from ledger.verify.report import Level
+from ledger.verify.since import continued, states_of
+from pledger.base.workers import judging_ahead, judging_on
+from pledger.dossier.audit import audit_place
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Demands:
+    """What a ledger must meet besides being valid."""
+
+    level: Level
+    since: str | None = None
+    """Path of an earlier dossier or folder, which the ledger must continue."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The result of a verification."""
+
+    audit: Audit
+    added: Sequence[Change] | None = None
+    """What is new since the earlier dossier; None without one, or if the ledger does not continue it."""
+
+
+def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | None) -> Outcome:
+    """Verify the ledger at ``place``; raise `VerificationError` if the earlier dossier itself is false.
+
+    All cores of this machine work on the signatures, or the Dask cluster at the address ``dask``.
+    """
+    judging = judging_ahead() if dask is None else judging_on(dask)
+    with judging as judge_ahead, output.progress() as step, ExitStack() as stack:  # forks before threads
+        old = None
+        if demands.since is not None:
+            old = stack.enter_context(
+                audit_place(demands.since, ledger_id, "leaf", progress=step, judge_ahead=judge_ahead)
+            )
+            _check_usable(demands.since, old)
+        new = stack.enter_context(
+            audit_place(
+                place,
+                ledger_id,
+                demands.level,
+                progress=step,
+                judge_ahead=judge_ahead,
+                compared=None if old is None else states_of(old),
+            )
+        )
+        return Outcome(new) if old is None or not new.rosters else _compared(old, new)
+
+
+def _check_usable(place: str, old: Audit) -> None:
+    """Raise `VerificationError` if a dossier is damaged or cut, so that a comparison would prove too little."""
+    logs = [log for agency in old.agencies for log in agency.logs if log.checkpoint is not None]
+    is_damaged = old.report.verdict == "failed" and any(
+        problem.fault == "bundle" for problem in old.report.problems
+    )
+    if is_damaged or not logs or not all(log.is_whole for log in logs):
+        raise VerificationError(
+            "{path} cannot be the earlier dossier: {problem}", place, old.report.problems[0]
+        )
+
+
+def _compared(old: Audit, new: Audit) -> Outcome:
+    report = continued(old, new)
+    if len(report.problems) > len(new.report.problems):
+        return Outcome(replace(new, report=report))
+    added = [
+        *roster_changes(new.rosters, len(old.rosters)),
+        *log_changes(audited_counts(old), audited_counts(new)),
+    ]
+    return Outcome(replace(new, report=report), added)

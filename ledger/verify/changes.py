@@ -1,0 +1,120 @@
+"""Says what was added to a ledger between two states, for ``verify --since`` and for a monitor."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from ledger.errors import Malformed
+from ledger.governance.differences import differences
+from ledger.governance.roster import Roster
+from ledger.log.state import ChainState
+from ledger.sentence import Sentence
+from ledger.verify.ledger import Audit
+
+_VALUE_CHARS = 200
+"""Characters of a changed value that are quoted: a new kind of record has thousands."""
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """Something that was added or changed."""
+
+    code: str
+    """entries, era, grants, revocations, card, agency, kind, reader, or roster for any other difference."""
+    text: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogCounts:
+    """The era of an agency's log, and the numbers of things in it, with those that earlier eras have kept."""
+
+    era: int = 1
+    entries: int = 0
+    grants: int = 0
+    revocations: int = 0
+    cards: int = 0
+
+
+def counts_of(state: ChainState, entries: int) -> LogCounts:
+    """Return the counts of a log that has ``entries`` in all its eras, and ends with ``state``."""
+    authority = state.authority
+    return LogCounts(
+        era=state.origin.era,
+        entries=entries,
+        grants=sum(map(len, authority.grants.values())),
+        revocations=len(authority.revoked),
+        cards=len(authority.cards),
+    )
+
+
+def audited_counts(audit: Audit) -> dict[str, LogCounts]:
+    """Return the counts of each agency that has a valid log."""
+    return {
+        agency.agency: counts_of(agency.log.state, sum(size for _, size in agency.history(agency.log)))
+        for agency in audit.agencies
+        if agency.log is not None
+    }
+
+
+def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts]) -> Iterator[Change]:
+    """Yield what each agency's log has gained."""
+    for agency, new in after.items():
+        old = before.get(agency, LogCounts())
+        if new.era > old.era:
+            yield Change("era", Sentence("{agency}: a repair has opened era {era}", agency, new.era))
+        if (count := new.entries - old.entries) > 0:
+            yield Change("entries", Sentence("{agency}: new entries: {number}", agency, count))
+        elif count < 0:
+            yield Change(
+                "entries", Sentence("{agency}: entries that no longer count: {number}", agency, -count)
+            )
+        if (count := new.grants - old.grants) > 0:
+            yield Change("grants", Sentence("{agency}: new rights to write: {number}", agency, count))
+        if (count := new.revocations - old.revocations) > 0:
+            yield Change("revocations", Sentence("{agency}: revoked keys: {number}", agency, count))
+        if new.cards > old.cards > 0:
+            yield Change("card", Sentence("{agency}: new keys or addresses", agency))
+
+
+def roster_changes(rosters: Sequence[Roster], known: int) -> Iterator[Change]:
+    """Yield the changes in each roster version after the first ``known``: in words, then value by value."""
+    for before, after in pairwise(rosters[max(known, 1) - 1 :]):
+        changes = [*_member_changes(before, after), *_schema_changes(before, after)]
+        for found in differences(before, after):
+            if found.path not in ("version", "prev"):
+                old, new = (_shortened(value) for value in (found.before, found.after))
+                changes.append(Change("roster", f"{found.path}: {old} → {new}"))
+        for change in changes:
+            yield Change(
+                change.code, Sentence("roster version {version}: {change}", after.version, change.text)
+            )
+
+
+def _shortened(value: str | None) -> str:
+    return "-" if value is None else value[:_VALUE_CHARS] + "…" * (len(value) > _VALUE_CHARS)
+
+
+def _member_changes(before: Roster, after: Roster) -> Iterator[Change]:
+    for name in {**before.agencies, **after.agencies}:
+        if name not in before.agencies:
+            yield Change("agency", Sentence("{title} ({agency}) has joined", after.titles[name], name))
+        elif name not in after.agencies:
+            yield Change("agency", Sentence("{title} ({agency}) has left", before.titles[name], name))
+
+
+def _schema_changes(before: Roster, after: Roster) -> Iterator[Change]:
+    """Yield the new kinds of records, and the new readers of each kind."""
+    try:
+        old, new = before.record_schema.kinds, after.record_schema.kinds
+    except Malformed:  # the differences are listed all the same
+        return
+    for name, kind in new.items():
+        if name not in old:
+            yield Change("kind", Sentence("a new kind of record: {kind}", name))
+        for role, purpose in kind.readers:
+            if name not in old or (role, purpose) not in old[name].readers:
+                yield Change(
+                    "reader", Sentence("{role} may now read {kind}, for {purpose}", role, name, purpose)
+                )

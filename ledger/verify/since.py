@@ -1,0 +1,85 @@
+"""Proves that a tree continues an earlier tree of the same ledger.
+
+A single tree cannot show that its agencies have gone back together and signed another history. An auditor
+who has kept an earlier tree can: each state of the earlier logs must be in a branch of the new tree. If a
+repair has closed that branch since, the verifier of the new tree checks that no entry was left behind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ledger.errors import Violation
+from ledger.forks import repair
+from ledger.origin import Head
+from ledger.rules import violation
+from ledger.sentence import Sentence
+from ledger.tlog.merkle import leaf_hash, root_of
+from ledger.verify.agency import AgencyVerifier
+from ledger.verify.ledger import Audit
+from ledger.verify.log import LogVerifier
+from ledger.verify.report import Report, problems_of, with_problem
+
+
+def states_of(old: Audit) -> dict[str, list[Head]]:
+    """Return the last state of each proven branch by agency. The new tree is audited with these."""
+    return {agency.agency: [log.head for log in agency.logs if log.is_whole] for agency in old.agencies}
+
+
+def continued(old: Audit, new: Audit) -> Report:
+    """Return the report on ``new``, with a problem for each part of ``old`` that it does not continue.
+
+    ``new`` must have been audited with `states_of` ``old``, and the files of ``old`` must still be readable.
+    """
+    report = new.report
+    for before, after in zip(old.rosters, new.rosters, strict=False):
+        if before.hash != after.hash:
+            text = Sentence("the earlier dossier has another roster version {version}", before.version)
+            return with_problem(report, "roster.chain", text)
+    if len(new.rosters) < len(old.rosters):
+        text = Sentence(
+            "the earlier dossier has roster version {version}, which is missing here", len(old.rosters)
+        )
+        report = with_problem(report, "roster.missing", text)
+    problems, warnings = list(report.problems), list(report.warnings)
+    for earlier, later in zip(old.agencies, new.agencies, strict=False):  # both in the order of the rosters
+        history = {log for log, _ in earlier.history(earlier.log)} if earlier.log else set()
+        for log, breach in _lost_branches(earlier, later):
+            is_ended = any(repair.is_ended(log.head, end) for end in later.membership.final_heads.values())
+            if (log in history or earlier.log is None) and not is_ended:
+                problems += problems_of(str(log.origin), [breach])
+            else:
+                warnings.append(
+                    Sentence(
+                        "{origin}: entries of the earlier dossier that no longer count are missing here",
+                        log.origin,
+                    )
+                )
+    return replace(report, problems=tuple(problems), warnings=tuple(warnings))
+
+
+def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[tuple[LogVerifier, Violation]]:
+    """Yield each proven branch of ``earlier`` that no proven branch of ``later`` contains, with the reason."""
+    for log in earlier.logs:
+        head = log.head
+        proven = [branch for branch in later.of_era.get(head.era, ()) if branch.is_whole]
+        if not log.is_whole or any(branch.root_at(head.size) == head.root for branch in proven):
+            continue
+        has_gone_on = later.log is not None and later.log.origin.era > head.era
+        if has_gone_on or (proven and not any(_begins_with(log, branch.head) for branch in proven)):
+            text = Sentence(
+                "the agency had signed {size} entries with root {root}, and has signed another history since",
+                head.size,
+                head.root.hex(),
+            )
+            yield log, violation("log.rewritten", text)
+        else:
+            text = Sentence(
+                "the earlier dossier has {size} entries of this log, and this has fewer", head.size
+            )
+            yield log, violation("log.missing", text)
+
+
+def _begins_with(log: LogVerifier, head: Head) -> bool:
+    return head.size < log.head.size and root_of(map(leaf_hash, log.leaves(0, head.size))) == head.root

@@ -1,0 +1,77 @@
+"""Tests of `ledger.verify.since` and `ledger.verify.changes`: an auditor who has kept an earlier tree."""
+
+from __future__ import annotations
+
+import copy
+import json
+
+import pytest
+
+from ledger.log.state import head_of
+from ledger.verify.changes import audited_counts, log_changes, roster_changes
+from ledger.verify.ledger import audit
+from ledger.verify.since import continued, states_of
+from tests.ledger.verify.test_agency import certified, pinned, tree
+from tests.support.attacks import covers
+from tests.support.forked_logs import cut, reopened, work
+from tests.support.memory_ledger import MemorySource, World
+from tests.support.rewrites import rewritten
+
+
+def problems(ledger_id: bytes, before: dict[str, bytes], after: dict[str, bytes]) -> list[tuple[str, str]]:
+    """Return rule and fault of each problem of the second tree, which is valid by itself."""
+    old = audit(MemorySource(before), ledger_id)
+    new = audit(MemorySource(after), ledger_id, compared=states_of(old))
+    assert new.report.verdict == "verified"
+    return [(problem.code, problem.fault) for problem in continued(old, new).problems]
+
+
+@covers("log.rewritten")
+@pytest.mark.parametrize(("removed", "added"), [(1, 1), (1, 3), (3, 1)])
+def test_a_rewrite_by_all_agencies_is_caught(removed: int, added: int) -> None:
+    assert problems(*rewritten(removed, added)) == [("log.rewritten", "owner")]
+
+
+def test_a_log_that_has_grown_continues_and_one_that_is_behind_is_incomplete() -> None:
+    assert problems(*rewritten(0, 2)) == []
+    assert problems(*rewritten(2, 0)) == [("log.missing", "bundle")]
+
+
+def test_a_repair_continues_the_branch_that_it_closes_but_not_one_that_it_hides() -> None:
+    kept, closed = pinned([3, 2])
+    honest, short = reopened([kept, closed]), cut(closed, 4)
+    hiding = reopened([short], kept=head_of(short.state))
+    ledger_id, before = kept.world.ledger_id, tree(closed)
+    assert problems(ledger_id, before, certified(tree(kept, closed, eras=(honest,), shared=3), honest)) == []
+    assert problems(ledger_id, before, certified(tree(short, eras=(hiding,)), hiding)) == [
+        ("log.rewritten", "owner")
+    ]
+
+
+def test_a_second_future_of_the_roster_is_caught() -> None:
+    first, second = World(), World()
+    first.next_roster(first.root_names, last_write_day=30_000)
+    second.next_roster(second.root_names, last_write_day=30_001)
+    assert problems(first.ledger_id, first.tree(), second.tree()) == [("roster.chain", "bundle")]
+
+
+def test_all_that_was_added_is_named() -> None:
+    world = World()
+    old, log = audit(MemorySource(world.tree()), world.ledger_id), world.logs["sport"]
+    work(log, 2)
+    log.take(log.leaf(log.entry([log.grant("coach")], by="registrar")))
+    schema = json.loads(world.roster.raw)["record_schema"]
+    schema["kinds"]["chess_award"] = copy.deepcopy(schema["kinds"]["contest_award"])
+    world.next_roster(world.root_names | {"lyceum": "lyceum root"}, record_schema=schema)
+    world.logs.pop("lyceum")
+    new = audit(MemorySource(world.tree()), world.ledger_id)
+    assert {change.code for change in roster_changes(new.rosters, 1)} == {
+        "agency",
+        "kind",
+        "reader",
+        "roster",
+    }
+    assert [change.text for change in log_changes(audited_counts(old), audited_counts(new))] == [
+        "sport: new entries: 3",
+        "sport: new rights to write: 1",
+    ]
