@@ -61,7 +61,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
 
 
 def _check_usable(place: str, old: Audit) -> None:
-    """Raise `VerificationError` if a dossier is damaged or cut, so that a comparison would prove too little."""
+    """Raise `VerificationError` if a dossier is damaged or cut: a comparison would prove too little."""
     logs = [log for agency in old.agencies for log in agency.logs if log.checkpoint is not None]
     is_damaged = old.report.verdict == "failed" and any(
         problem.fault == "bundle" for problem in old.report.problems

@@ -60,7 +60,7 @@ def continued(old: Audit, new: Audit) -> Report:
 
 
 def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[tuple[LogVerifier, Violation]]:
-    """Yield each proven branch of ``earlier`` that no proven branch of ``later`` contains, with the reason."""
+    """Yield each proven branch of ``earlier`` that no proven branch of ``later`` contains, and why."""
     for log in earlier.logs:
         head = log.head
         proven = [branch for branch in later.of_era.get(head.era, ()) if branch.is_whole]

@@ -90,8 +90,8 @@ def read_branches(source: Source, origin: Origin) -> list[StoredBranch]:
 def two_histories(one: StoredBranch, other: StoredBranch) -> VerificationError:
     """Return the error for two branches that contradict each other."""
     return VerificationError(
-        "{origin} has two histories: one of {size} entries with root {root}, and one of {other_size} with root "
-        "{other_root}",
+        "{origin} has two histories: one of {size} entries with root {root}, and one of {other_size} with "
+        "root {other_root}",
         one.checkpoint.origin,
         one.checkpoint.size,
         one.checkpoint.root.hex(),
