@@ -209,6 +209,7 @@ _TABLE: tuple[
     ("log.unexplained", "log", MissingData, "owner", "no node has the leaves of a signed checkpoint"),
     ("log.late_entry", "log", MissingData, "owner", "the log lacks an entry of a late branch"),
     ("log.level", "log", MissingData, "bundle", "the log is not certified up to its end"),
+    ("log.unwitnessed", "log", MissingData, "bundle", "outside witnesses have not cosigned the whole log"),
     # a record whose content is in hand
     ("record.form", "record", Malformed, "author", "a record's parts are not well formed"),
     ("record.root", "record", VerificationError, "author", "the records do not match the signed root"),

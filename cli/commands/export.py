@@ -19,6 +19,7 @@ from ledger.errors import MissingData
 from ledger.governance.roster import Roster, parse_roster
 from ledger.log.layout import (
     PIECES_MAX,
+    WITNESSED_FILE,
     LogPath,
     Progress,
     RosterPath,
@@ -182,8 +183,9 @@ def _choose_sources(
 
 
 def _rank(newest: StoredBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
-    """Return how much of a log the source of its ``newest`` era has."""
-    return newest.checkpoint.size, sum(_count_fork_files(newest.source, origin) for origin in eras)
+    """Return how much of a log the source of its ``newest`` era has. Only its own node has the witnesses."""
+    fork_files = sum(_count_fork_files(newest.source, origin) for origin in eras)
+    return newest.checkpoint.size, fork_files, newest.read(WITNESSED_FILE) is not None
 
 
 def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin) -> None:

@@ -35,6 +35,7 @@ from ledger.verify.report import Level, Report, problem_report
 from pledger.base.files import read_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import is_address, open_source
+from pledger.dossier.policy_file import POLICY_BYTES_MAX, read_witnesses
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated, translated_under
 from pledger.protocol.invitation import is_invitation
@@ -44,7 +45,6 @@ PROBLEMS_SHOWN = 12
 BEGINNING_BYTES = 1024
 """Enough to tell which sort of file a file is."""
 PROOF_BYTES_MAX = 2 * 1024 * 1024
-POLICY_BYTES_MAX = 1024 * 1024
 
 
 @command(
@@ -81,6 +81,11 @@ POLICY_BYTES_MAX = 1024 * 1024
     metavar="OLD",
     help="An earlier dossier or folder: prove that every log continues it, and say what was added.",
 )
+@click.option(
+    "--witnesses",
+    type=EXISTING_FILE,
+    help="A tlog-policy with witnesses from outside the ledger: demand their cosignatures.",
+)
 @home_option
 def verify(
     target: str | None,
@@ -90,6 +95,7 @@ def verify(
     level: Level,
     dask: str | None,
     since: str | None,
+    witnesses: Path | None,
     home: Path,
 ) -> None:
     """Verify a whole ledger: your own, that of an invitation, or a dossier, folder or node. Needs no
@@ -114,7 +120,7 @@ def verify(
     if target is not None and data is not None:
         if dask is not None:
             raise Usage("a proof is one signature: no cluster is needed")
-        if since is not None:
+        if since or witnesses:
             raise Usage(
                 "--since, --witnesses and --report are for a whole ledger, and {target} is none", target
             )
@@ -125,7 +131,8 @@ def verify(
     if keys is not None or other is not None:
         raise Usage("--keys is only for a proof, and {target} is not a proof", place)
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
-    outcome = verify_ledger(place, trust.ledger_id, Demands(level=level, since=since), dask)
+    demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
+    outcome = verify_ledger(place, trust.ledger_id, demands, dask)
     _show_verdict(place, outcome.audit.report, trust, notes, outcome.added)
 
 

@@ -8,8 +8,10 @@ from dataclasses import dataclass, replace
 
 from cli.terminal import output
 from ledger.errors import VerificationError
+from ledger.tlog.policy import Policy
 from ledger.verify.changes import Change, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
+from ledger.verify.outside import witnessed
 from ledger.verify.report import Level
 from ledger.verify.since import continued, states_of
 from pledger.base.workers import judging_ahead, judging_on
@@ -23,6 +25,7 @@ class Demands:
     level: Level
     since: str | None = None
     """Path of an earlier dossier or folder, which the ledger must continue."""
+    witnesses: Policy | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +60,8 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
                 compared=None if old is None else states_of(old),
             )
         )
+        if demands.witnesses is not None and new.rosters:
+            new = replace(new, report=witnessed(new, demands.witnesses))
         return Outcome(new) if old is None or not new.rosters else _compared(old, new)
 
 

@@ -6,6 +6,7 @@
     roster/<version>.note                    its signatures
     log/<agency>/<era>/checkpoint            signed note
     log/<agency>/<era>/checkpoint.certified  the same with a quorum's cosignatures
+    log/<agency>/<era>/checkpoint.witnessed  the same with cosignatures of outside witnesses
     log/<agency>/<era>/certified/<version>   the first certified checkpoint under a later roster version
     log/<agency>/<era>/vkey                  the log key for other tools
     log/<agency>/<era>/tile/<L>/<N>[.p/<W>]  hash tiles
@@ -44,7 +45,10 @@ EVIDENCE_BYTES_MAX = 4096
 """Largest piece of evidence: two paths of 2^40 leaves fit. Evidence is sent whenever nodes exchange their
 heads, and stands in every dossier."""
 
-LOG_FILES = ("checkpoint", "checkpoint.certified", "vkey")
+WITNESSED_FILE = "checkpoint.witnessed"
+COSIGNED_FILES = ("checkpoint.certified", WITNESSED_FILE)
+"""Optional checkpoints beside the newest, of the same size or a smaller one."""
+LOG_FILES = ("checkpoint", *COSIGNED_FILES, "vkey")
 
 _TRANSITION = re.compile(r"certified/(?!1$)[1-9][0-9]{0,3}")
 _PIECE = re.compile(r"(evidence|unexplained)/(0|[1-9]|[1-5][0-9]|6[0-3])")

@@ -43,6 +43,8 @@ class Policy:
     witnesses: Mapping[str, NoteVerifier]
     groups: Mapping[str, WitnessGroup]
     quorum: str
+    urls: Mapping[str, str]
+    """The submission prefix of each witness whose line has one, by name."""
 
 
 def parse_policy(text: str) -> Policy:
@@ -60,7 +62,13 @@ def parse_policy(text: str) -> Policy:
             raise Malformed("policy line {number}: {problem}", number, error) from None
     if reader.quorum is None:
         raise Malformed("a policy has one quorum line")
-    return Policy(logs=reader.logs, witnesses=reader.witnesses, groups=reader.groups, quorum=reader.quorum)
+    return Policy(
+        logs=reader.logs,
+        witnesses=reader.witnesses,
+        groups=reader.groups,
+        quorum=reader.quorum,
+        urls=reader.urls,
+    )
 
 
 def check_quorum(policy: Policy, note: Note) -> None:
@@ -75,6 +83,15 @@ def check_quorum(policy: Policy, note: Note) -> None:
         )
 
 
+def has_quorum(policy: Policy, note: Note) -> bool:
+    """Return whether the policy's quorum has cosigned ``note``, a checkpoint."""
+    try:
+        check_quorum(policy, note)
+    except VerificationError:
+        return False
+    return True
+
+
 class _PolicyParser:
     """Collects the definitions of a policy, line by line."""
 
@@ -82,6 +99,7 @@ class _PolicyParser:
         self.logs: dict[str, NoteVerifier] = {}
         self.witnesses: dict[str, NoteVerifier] = {}
         self.groups: dict[str, WitnessGroup] = {}
+        self.urls: dict[str, str] = {}
         self.quorum: str | None = None
         self._keys: set[bytes | KeyName] = set()
         """All keys of the policy, both as bytes and as (name, key id): neither may stand twice."""
@@ -94,12 +112,14 @@ class _PolicyParser:
             case ["log", vkey] | ["log", vkey, _]:
                 verifier = self._new_key(vkey)
                 self.logs[verifier.name] = verifier
-            case ["witness", name, vkey] | ["witness", name, vkey, _]:
+            case ["witness", name, vkey, *urls] if len(urls) <= 1:
                 self._define(name)
                 verifier = self._new_key(vkey)
                 if verifier.type != TYPE_COSIGNATURE:
                     raise Malformed("the key of witness {name} is not a cosignature key", name)
                 self.witnesses[name] = verifier
+                if urls:
+                    self.urls[name] = urls[0]
             case ["group", name, needed, *members] if members:
                 self._take_members(members)
                 self._define(name)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ledger.errors import Malformed, MissingData
-from ledger.log.layout import LogPath, RosterPath, parse_tree_path
+from ledger.log.layout import WITNESSED_FILE, LogPath, RosterPath, parse_tree_path
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
@@ -49,6 +49,7 @@ class PublishedFiles:
         self._ledger = ledger
         self._rosters = rosters
         self._published: dict[str, tuple[bytes, Checkpoint]] = {}
+        self._witnessed: dict[Origin, bytes] = {}
         self.changes = 0
         """How often a new checkpoint was published."""
 
@@ -61,6 +62,10 @@ class PublishedFiles:
         self._published[str(origin)] = note, parse_checkpoint(parse_note(note).text)
         self.changes += 1
         return True
+
+    def publish_witnessed(self, origin: Origin, note: bytes) -> None:
+        """Show a published checkpoint with the cosignatures of outside witnesses, until the node stops."""
+        self._witnessed[origin] = note
 
     def add_roster(self, version: int, pair: tuple[bytes, bytes]) -> None:
         """Publish a new roster version. ``pair`` has the bytes and the signatures."""
@@ -99,6 +104,8 @@ class PublishedFiles:
             return self._tile(origin, path.file, checkpoint.size, path.branch)
         if path.file == "checkpoint":
             return with_lines(note, self._shown_lines(origin, checkpoint.size, path.branch))
+        if path.file == WITNESSED_FILE:
+            return None if path.branch else self._witnessed.get(origin)
         if path.file == "vkey":
             return self._vkey(origin, path.branch)
         return self._certified_file(origin, path.file, checkpoint.size, path.branch)

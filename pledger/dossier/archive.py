@@ -16,6 +16,7 @@ from ledger.errors import Malformed, MissingData
 from ledger.governance.roster import Roster, parse_roster, shown_eras
 from ledger.log import layout
 from ledger.log.layout import (
+    COSIGNED_FILES,
     LogPath,
     PieceKind,
     RosterPath,
@@ -107,7 +108,7 @@ def _branch_members(
         """Return the path of a file of this branch."""
         return LogPath(origin.agency, origin.era, branch, file)
 
-    notes = ["checkpoint.certified", *map(transition_file, versions)]
+    notes = [*COSIGNED_FILES, *map(transition_file, versions)]
     files = {format_tree_path(log_path): _read(source, log_path) for log_path in map(path, notes)}
     checkpoint = _read(source, path("checkpoint"))  # read last, so that no other checkpoint is newer
     if checkpoint is None:

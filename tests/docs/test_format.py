@@ -53,7 +53,7 @@ def test_the_letters_that_look_the_same_are_those_of_the_code() -> None:
 def test_rule_names_in_the_prose_exist() -> None:
     areas = {name.split(".")[0] for name in RULES}
     named = {name for name in re.findall(r"`([a-z]+\.[a-z_]+)`", TEXT) if name.split(".")[0] in areas}
-    others = {"roster.adopt", "log.reconcile", "record.erase", "checkpoint.certified"}
+    others = {"roster.adopt", "log.reconcile", "record.erase", "checkpoint.certified", "checkpoint.witnessed"}
     assert named - others <= set(RULES)
 
 

@@ -268,7 +268,12 @@ def era_of(path: str) -> tuple[str, int] | None:
     is_tile = tile and int(re.sub("[x/]", "", tile[1])) <= (2**63 - 1) // 256 and int(tile[2] or 1) < 256
     if re.fullmatch("(evidence|unexplained)/([0-9]|[1-5][0-9]|6[0-3])", found[4]):
         return None if found[3] else (found[1], int(found[2]))
-    is_file = found[4] in ("checkpoint", "checkpoint.certified", "vkey") or KEPT.fullmatch(found[4])
+    is_file = found[4] in (
+        "checkpoint",
+        "checkpoint.certified",
+        "checkpoint.witnessed",
+        "vkey",
+    ) or KEPT.fullmatch(found[4])
     return (found[1], int(found[2])) if is_tile or is_file else None
 
 

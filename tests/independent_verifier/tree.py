@@ -100,7 +100,7 @@ class BranchVerifier:
 
     def run(self) -> None:
         claims = {}
-        for name in (*self.kept, "checkpoint.certified", "checkpoint"):
+        for name in (*self.kept, "checkpoint.certified", "checkpoint.witnessed", "checkpoint"):
             raw = self.read(name)
             if raw is None:
                 self.problems |= {("log.missing", None)} if name == "checkpoint" else set()

@@ -11,7 +11,14 @@ from ledger.rules import RULES, check_none, in_order, violation
 from tests.ledger.forks import test_moved_records, test_repair_opening, test_repair_rules
 from tests.ledger.log import test_state
 from tests.ledger.records import test_portfolio
-from tests.ledger.verify import test_agency, test_derived, test_hostile_trees, test_ledger, test_since
+from tests.ledger.verify import (
+    test_agency,
+    test_derived,
+    test_hostile_trees,
+    test_ledger,
+    test_outside,
+    test_since,
+)
 from tests.node.records import test_families
 from tests.support.attacks import COVERED
 
@@ -28,7 +35,7 @@ ATTACKED_ELSEWHERE = {
 def test_every_rule_of_the_table_has_an_attack_that_breaks_it() -> None:
     assert test_state.ATTACKS and test_repair_opening.ATTACKS and test_portfolio.ATTACKS and test_ledger.TREE
     assert test_repair_rules and test_agency and test_moved_records and test_hostile_trees and test_families
-    assert test_derived and test_since
+    assert test_derived and test_outside and test_since
     lacking = set(RULES) - set(COVERED) - set(ATTACKED_ELSEWHERE)
     assert not lacking, 'write a test that breaks it, under @covers("the.rule"); test_portfolio has @attack'
     assert set(ATTACKED_ELSEWHERE) <= set(RULES)

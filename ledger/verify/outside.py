@@ -1,0 +1,54 @@
+"""Demands the cosignatures of witnesses from outside a ledger, which an auditor names in a C2SP policy.
+
+Such a witness cosigns only checkpoints that continue the last one it has seen. It knows nothing of eras: a
+new era is a new log to it, which its operator has to add.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ledger.errors import Violation
+from ledger.rules import violation
+from ledger.sentence import Sentence
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.policy import Policy, has_quorum
+from ledger.verify.ledger import Audit
+from ledger.verify.log import LogVerifier
+from ledger.verify.report import Report, problems_of, with_problem
+
+
+def witnessed(audit: Audit, policy: Policy) -> Report:
+    """Return the report, with a problem for each log that the policy's quorum has not cosigned to its end.
+
+    If the policy has ``log`` lines, only the agencies of these logs need cosignatures, in their newest era.
+    Otherwise all agencies of the newest roster do.
+    """
+    report = audit.report
+    named = {origin.rpartition("/")[0] for origin in policy.logs}
+    members = {
+        f"{audit.rosters[0].ledger}/{agency.agency}": agency.log
+        for agency in audit.agencies
+        if not agency.is_dropped
+    }
+    if named and not named & members.keys():
+        return with_problem(report, "log.unwitnessed", Sentence("the policy names no log of this ledger"))
+    logs = [log for name, log in members.items() if log is not None and (name in named or not named)]
+    problems = [problem for log in logs for problem in problems_of(str(log.origin), _violations(log, policy))]
+    answered = {log.unchecked_witnesses for log in logs}
+    return replace(
+        report,
+        problems=(*report.problems, *problems),
+        warnings=tuple(warning for warning in report.warnings if warning not in answered),
+    )
+
+
+def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:
+    listed = policy.logs.get(str(log.origin))
+    if listed is not None and [listed.public_key] != log.log_keys():
+        yield violation("checkpoint.signature", Sentence("the policy has another key for this log"))
+    sizes = [parse_checkpoint(signed.text).size for signed in log.notes if has_quorum(policy, signed)]
+    if (size := max(sizes, default=0)) < log.end:
+        text = Sentence("outside witnesses have cosigned {size} of {end} entries", size, log.end)
+        yield violation("log.unwitnessed", text)

@@ -1,0 +1,23 @@
+"""Reads the file that names outside witnesses, for a node and for an auditor."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ledger.errors import Malformed
+from ledger.tlog.policy import NO_QUORUM, Policy, parse_policy
+from pledger.base.files import read_file
+
+POLICY_BYTES_MAX = 1024 * 1024
+
+
+def read_witnesses(path: Path) -> Policy:
+    """Return the C2SP policy in a file; raise `Malformed` if it is invalid, or demands no cosignature."""
+    text = read_file(path, bytes_max=POLICY_BYTES_MAX).decode("utf-8-sig", "replace")
+    try:
+        policy = parse_policy(text)
+    except Malformed as error:
+        raise Malformed("{path}: {problem}", path, error) from None
+    if policy.quorum == NO_QUORUM:
+        raise Malformed("{path}: its quorum is none: name a witness or a group there", path)
+    return policy

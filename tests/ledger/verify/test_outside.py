@@ -1,0 +1,44 @@
+"""Tests of `ledger.verify.outside`: an auditor demands the cosignatures of outside witnesses."""
+
+from __future__ import annotations
+
+import pytest
+
+from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
+from ledger.tlog.policy import parse_policy
+from ledger.verify.ledger import audit
+from ledger.verify.outside import witnessed
+from tests.independent_verifier.test_verifier import agreed
+from tests.support.attacks import covers
+from tests.support.memory_ledger import MemorySource, World, key
+
+WORLD = World(("sport",))
+WITNESS = format_vkey(verifier_of("test/notary/witness", key("notary witness").public_key, TYPE_COSIGNATURE))
+POLICY = f"witness notary {WITNESS}\nquorum notary\n"
+
+
+def cosigned(name: str, size: int) -> dict[str, bytes]:
+    return WORLD.tree() | {"log/sport/1/checkpoint.witnessed": WORLD.logs["sport"].cosigned([name], size)}
+
+
+@covers("log.unwitnessed")
+@pytest.mark.parametrize(
+    ("name", "size", "codes"),
+    [("notary", 2, []), ("notary", 1, ["log.unwitnessed"]), ("friend", 2, ["log.unwitnessed"])],
+)
+def test_the_named_witness_must_have_cosigned_the_whole_log(name: str, size: int, codes: list[str]) -> None:
+    files = cosigned(name, size)
+    assert agreed(files, WORLD.ledger_id)["verdict"] == "verified"
+    found = audit(MemorySource(files), WORLD.ledger_id)
+    assert "not checked" in found.report.warnings[0]
+    report = witnessed(found, parse_policy(POLICY))
+    assert ([problem.code for problem in report.problems], report.warnings) == (codes, ())
+
+
+@pytest.mark.parametrize(
+    ("origin", "code"), [("test/sport/1", "checkpoint.signature"), ("other/sport/1", "log.unwitnessed")]
+)
+def test_a_policy_for_another_log_does_not_pass(origin: str, code: str) -> None:
+    policy = parse_policy(f"log {format_vkey(verifier_of(origin, key('other').public_key))}\n{POLICY}")
+    report = witnessed(audit(MemorySource(cosigned("notary", 2)), WORLD.ledger_id), policy)
+    assert [problem.code for problem in report.problems] == [code]
