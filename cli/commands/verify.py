@@ -18,16 +18,15 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import Demands, verify_ledger
+from cli.terminal.ledger_verdict import Demands, Outcome, added_lines, explain, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, command, home_option
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
 from ledger.forks.evidence import is_evidence
 from ledger.records.credential import is_award
-from ledger.sentence import Sentence, joined
+from ledger.sentence import joined
 from ledger.verify.award import open_award
-from ledger.verify.changes import Change
 from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
@@ -133,7 +132,7 @@ def verify(
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
     demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
     outcome = verify_ledger(place, trust.ledger_id, demands, dask)
-    _show_verdict(place, outcome.audit.report, trust, notes, outcome.added)
+    _show_verdict(place, outcome.audit.report, trust, outcome, notes)
 
 
 def _verify_single(
@@ -168,29 +167,19 @@ def _show_file(target: str, what: str, *notes: str) -> None:
 
 
 def _show_verdict(
-    target: str,
-    report: Report,
-    trust: TrustAnchor,
-    notes: Sequence[str] = (),
-    added: Sequence[Change] | None = None,
+    target: str, report: Report, trust: TrustAnchor, outcome: Outcome | None = None, notes: Sequence[str] = ()
 ) -> None:
-    """Print a report with its limits, and end the program with the exit code for its verdict."""
+    """Print a report with its limits, and end the program with the exit code for its verdict.
+
+    ``outcome`` is None for the report on a single proof.
+    """
     report = trust.applied_to(report)
     value = report.value()
-    if added is not None:
-        value["added"] = [asdict(change) for change in added]
-    _show_report(target, value, [*_added_lines(added), *notes, *trust.limits(report.founders)])
+    if outcome is not None and outcome.added is not None:
+        value["added"] = [asdict(change) for change in outcome.added]
+    explanation = [] if outcome is None else [*explain(report), *added_lines(outcome.added)]
+    _show_report(target, value, explanation, [*notes, *trust.limits(report.founders)])
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
-
-
-def _added_lines(added: Sequence[Change] | None) -> list[str]:
-    """Return the lines about the comparison with an earlier dossier, if the ledger continues one."""
-    if added is None:
-        return []
-    if not added:
-        return [say("Every log continues the earlier dossier. Nothing was added.")]
-    lines = [f"  {translated(change.text)}" for change in added]
-    return [say("Every log continues the earlier dossier. Added since:"), *lines]
 
 
 def _read_single(target: str) -> bytes | None:
@@ -228,7 +217,9 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
         return verify_proof(proof, source, ledger_id, verify_many, level, award)
 
 
-def _show_report(target: str, report: dict[str, Any], notes: Sequence[str]) -> None:
+def _show_report(
+    target: str, report: dict[str, Any], explanation: Sequence[str], notes: Sequence[str]
+) -> None:
     """Print the verifier's report, as text or as JSON."""
     logs = [[log["origin"], log["size"], log["certified_size"], log["root"]] for log in report["logs"]]
     problems = [
@@ -247,22 +238,17 @@ def _show_report(target: str, report: dict[str, Any], notes: Sequence[str]) -> N
         return
     verdict = say_word("verdict", report["verdict"]).upper()
     parts: list[str | Table] = [f"{verdict}: {target}"]
+    if report["verdict"] == "incomplete" and any(
+        problem["code"] == "leaf.version" for problem in report["problems"]
+    ):
+        parts.append(say("Upgrade this program: a later version has written some entries."))
     if report["verdict"] == "verified":
         parts.append(say("Not checked: {list}.", joined("; ", report["unchecked"])))
     if "shown" in report:
         parts.append(_record_table(report["shown"]))
     if logs:
         parts.append(Table(columns=headings(["log", "entries", "certified", "root"]), rows=logs))
-    bodies = ", ".join(
-        f"{count} {say_word('body', state)}" for state, count in report["bodies"].items() if count
-    )
-    counted = say(
-        "{entries}, {records} committed to; bodies: {bodies}",
-        Sentence("{count} entry", report["entries"], plural="{count} entries"),
-        Sentence("{count} record", report["records"], plural="{count} records"),
-        bodies or say("none"),
-    )
-    parts.append(counted)
+    parts += explanation
     if problems:
         columns = headings(["problem", "log", "index", "what", "whose fault"])
         parts.append(Table(columns=columns, rows=problems))

@@ -8,14 +8,27 @@ from dataclasses import dataclass, replace
 
 from cli.terminal import output
 from ledger.errors import VerificationError
+from ledger.log.layout import Progress
+from ledger.sentence import Sentence
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import Change, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
 from ledger.verify.outside import witnessed
-from ledger.verify.report import Level
+from ledger.verify.report import Level, Report
 from ledger.verify.since import continued, states_of
 from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
+from pledger.i18n import say, translated
+
+MEANINGS = {
+    "verified": Sentence(
+        "No entry was changed, and each author had the right to write. The logs have only hashes of the "
+        "pupils' records, so nothing is said about their content."
+    ),
+    "incomplete": Sentence("Nothing is false, but something is missing: see the problems."),
+    "failed": Sentence("Something is false: see the problems, and whose fault they are."),
+}
+"""What each verdict means."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,7 +60,13 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         old = None
         if demands.since is not None:
             old = stack.enter_context(
-                audit_place(demands.since, ledger_id, "leaf", progress=step, judge_ahead=judge_ahead)
+                audit_place(
+                    demands.since,
+                    ledger_id,
+                    "leaf",
+                    progress=_bar(step, demands.since),
+                    judge_ahead=judge_ahead,
+                )
             )
             _check_usable(demands.since, old)
         new = stack.enter_context(
@@ -55,7 +74,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
                 place,
                 ledger_id,
                 demands.level,
-                progress=step,
+                progress=_bar(step, place),
                 judge_ahead=judge_ahead,
                 compared=None if old is None else states_of(old),
             )
@@ -63,6 +82,32 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         if demands.witnesses is not None and new.rosters:
             new = replace(new, report=witnessed(new, demands.witnesses))
         return Outcome(new) if old is None or not new.rosters else _compared(old, new)
+
+
+def explain(report: Report) -> list[str]:
+    """Return what the verdict on a whole ledger means, for somebody who knows nothing of logs."""
+    if not report.logs:
+        return []
+    size = say(
+        "{entries} in {logs}. An entry is one signed step, such as a list of records or the right to write.",
+        Sentence("{count} entry", report.entries, plural="{count} entries"),
+        Sentence(
+            "the log of {count} agency",
+            len({log.agency for log in report.logs}),
+            plural="the logs of {count} agencies",
+        ),
+    )
+    return [size, translated(MEANINGS[report.verdict])]
+
+
+def added_lines(added: Sequence[Change] | None) -> list[str]:
+    """Return the lines about the comparison with an earlier dossier, if the ledger continues one."""
+    if added is None:
+        return []
+    if not added:
+        return [say("Every log continues the earlier dossier. Nothing was added.")]
+    lines = [f"  {translated(change.text)}" for change in added]
+    return [say("Every log continues the earlier dossier. Added since:"), *lines]
 
 
 def _check_usable(place: str, old: Audit) -> None:
@@ -86,3 +131,8 @@ def _compared(old: Audit, new: Audit) -> Outcome:
         *log_changes(audited_counts(old), audited_counts(new)),
     ]
     return Outcome(replace(new, report=report), added)
+
+
+def _bar(step: Progress, label: str) -> Progress:
+    """Return a function that shows all logs in one bar, so that the time left is that of the whole run."""
+    return lambda origin, done, total: step(label, done, total)

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from tempfile import TemporaryFile
 from typing import Any
 
-from ledger.errors import Malformed
-from ledger.verify.ledger import Audit, audit
+from ledger.errors import Malformed, MissingData
+from ledger.governance.roster import members_of
+from ledger.log.layout import Progress, Source
+from ledger.origin import Origin
+from ledger.verify.ledger import Audit, audit, quiet
 from ledger.verify.report import Level, Report, problem_report
+from ledger.verify.rosters import read_rosters
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import open_source
+from pledger.dossier.archive import eras_of
+from pledger.dossier.histories import read_branch
 
 
 def verify_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> Report:
@@ -21,17 +27,50 @@ def verify_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> 
 
 
 @contextmanager
-def audit_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> Iterator[Audit]:
+def audit_place(
+    place: str, ledger_id: bytes, level: Level, progress: Progress = quiet, **options: Any
+) -> Iterator[Audit]:
     """Verify all logs at ``place``, and yield the result while the files are open.
 
-    A damaged archive is a problem in the report. ``options`` are those of `ledger.verify.ledger.audit`.
+    A damaged archive is a problem in the report. ``progress`` gets the entries done and the entries of all
+    logs together. ``options`` are those of `ledger.verify.ledger.audit`.
     """
     with ExitStack() as stack:
         try:
             source = stack.enter_context(open_source(place))
+            step = progress if progress is quiet else _OverallProgress(source, ledger_id, progress)
             found = audit(
-                source, ledger_id, level=level, check_signatures=verify_many, scratch=TemporaryFile, **options
+                source,
+                ledger_id,
+                level=level,
+                check_signatures=verify_many,
+                scratch=TemporaryFile,
+                progress=step,
+                **options,
             )
         except Malformed as error:
             found = Audit(problem_report(ledger_id, "zip.layout", str(error)))
         yield found
+
+
+class _OverallProgress:
+    """Turns the progress of each log into that of all logs, by the sizes that their checkpoints claim."""
+
+    def __init__(self, source: Source, ledger_id: bytes, progress: Progress) -> None:
+        self._progress = progress
+        self._done: dict[str, int] = {}
+        self._sizes: dict[str, int] = {}
+        rosters, _ = read_rosters(source, ledger_id)
+        for agency in members_of(rosters):
+            with suppress(Malformed, MissingData):  # the verifier reports it
+                for origin in eras_of(source, Origin(rosters[0].ledger, agency), rosters):
+                    if (branch := read_branch(source, origin)) is not None:
+                        self._sizes[str(origin)] = branch.checkpoint.size
+        self._total, self._all_done = sum(self._sizes.values()), 0
+
+    def __call__(self, origin: str, done: int, size: int) -> None:
+        """Report that ``done`` entries of a log are verified. A second branch of an era adds nothing."""
+        gain = max(0, min(done, self._sizes.get(origin, 0)) - self._done.get(origin, 0))
+        self._done[origin] = self._done.get(origin, 0) + gain
+        self._all_done += gain
+        self._progress(origin, self._all_done, self._total)
