@@ -114,8 +114,12 @@ def of_module(tree: ast.AST, path: str) -> Iterator[Said]:
 
 
 def of_templates() -> Iterator[Said]:
-    """Yield the sentences of the office's pages and of a node's status page."""
-    for path in [*sorted(TEMPLATES.iterdir()), ROOT / "node/web/status.html"]:
+    """Yield the sentences of the office's pages, a node's status page and an auditor's report."""
+    for path in [
+        *sorted(TEMPLATES.iterdir()),
+        ROOT / "node/web/status.html",
+        ROOT / "cli/terminal/audit.html",
+    ]:
         for call in Environment().parse(path.read_text(encoding="utf-8")).find_all(nodes.Call):
             match call:
                 case nodes.Call(node=nodes.Name(name="say"), args=[nodes.Const(value=str(text)), *_]):

@@ -19,7 +19,7 @@ from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
 from cli.terminal.ledger_verdict import Demands, Outcome, added_lines, explain, verify_ledger
-from cli.terminal.options import ADDRESS, EXISTING_FILE, command, home_option
+from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
@@ -31,7 +31,7 @@ from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from pledger.base.files import read_file
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.policy_file import POLICY_BYTES_MAX, read_witnesses
@@ -51,6 +51,7 @@ PROOF_BYTES_MAX = 2 * 1024 * 1024
     "pledger verify",
     "pledger verify INVITATION",
     "pledger verify dossier.zip --ledger LEDGER_ID",
+    "pledger verify dossier.zip --ledger LEDGER_ID --report report.html",
     "pledger verify award.json --ledger INVITATION",
     "pledger verify award.json --keys dossier.zip --ledger LEDGER_ID",
 )
@@ -85,6 +86,7 @@ PROOF_BYTES_MAX = 2 * 1024 * 1024
     type=EXISTING_FILE,
     help="A tlog-policy with witnesses from outside the ledger: demand their cosignatures.",
 )
+@click.option("--report", "page", type=FILE, help="Also write a report to print and file: one page of HTML.")
 @home_option
 def verify(
     target: str | None,
@@ -95,6 +97,7 @@ def verify(
     dask: str | None,
     since: str | None,
     witnesses: Path | None,
+    page: Path | None,
     home: Path,
 ) -> None:
     """Verify a whole ledger: your own, that of an invitation, or a dossier, folder or node. Needs no
@@ -119,7 +122,7 @@ def verify(
     if target is not None and data is not None:
         if dask is not None:
             raise Usage("a proof is one signature: no cluster is needed")
-        if since or witnesses:
+        if since or witnesses or page:
             raise Usage(
                 "--since, --witnesses and --report are for a whole ledger, and {target} is none", target
             )
@@ -130,9 +133,25 @@ def verify(
     if keys is not None or other is not None:
         raise Usage("--keys is only for a proof, and {target} is not a proof", place)
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
+    if page is not None and page.suffix.lower() not in (".html", ".htm"):
+        raise Usage("{path}: the name of a report ends in .html", page)
     demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
     outcome = verify_ledger(place, trust.ledger_id, demands, dask)
+    if page is not None:
+        _write_page(page, place, outcome, demands, trust)
     _show_verdict(place, outcome.audit.report, trust, outcome, notes)
+
+
+def _write_page(path: Path, place: str, outcome: Outcome, demands: Demands, trust: Trust) -> None:
+    """Write the report on the ledger at ``place`` as a page of HTML."""
+    from cli.terminal.audit_page import draw_report  # loads Jinja, which a plain verification does not need
+
+    report = trust.applied_to(outcome.audit.report)
+    limits = list(trust.limits(report.founders))
+    replace_file(
+        path, draw_report(place, report, outcome, demands, limits=limits, now=now()), mode=PUBLIC_MODE
+    )
+    output.remark(say("the report is in {path}", path))
 
 
 def _verify_single(

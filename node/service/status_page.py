@@ -17,6 +17,7 @@ from pathlib import Path
 from jinja2 import Template
 
 from ledger.days import day_number, day_of
+from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance.events import Reconcile, parse_governance
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
@@ -39,16 +40,6 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-cache",
 }
-REASONS = {
-    "fork": Sentence("the log had two histories"),
-    "key_lost": Sentence("a key was lost"),
-    "key_stolen": Sentence("a key was stolen"),
-    "restored": Sentence("restored from a backup"),
-    "wrong_hour": Sentence("the node's clock was wrong"),
-    "invalid_tail": Sentence("the log ended with invalid entries"),
-    "root_changed": Sentence("the root key was changed"),
-}
-"""The reasons for a repair, in words."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,7 +100,7 @@ class StatusPage:
             first_days=first_days,
             forks=self._forks(),
             repairs=self._repairs(),
-            reasons={code: in_language(text, language) for code, text in REASONS.items()},
+            reasons={code: in_language(text, language) for code, text in REASON_TEXTS.items()},
             ledger_id=node.rosters.ledger_id.hex(),
             commands=f"{export}\npledger verify dossier.zip --ledger {node.rosters.ledger_id.hex()}",
         )

@@ -107,7 +107,7 @@ class HttpSource:
 
     def __init__(self, client: HttpClient) -> None:
         """Read the tree through ``client``, from a server with ``roster`` and ``log`` in the top folder."""
-        self._client = client
+        self.client = client
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return a file's bytes as `ledger.log.layout.Source` specifies.
@@ -133,7 +133,7 @@ class HttpSource:
     def _ask(self, procedure: Procedure[Result]) -> Result | None:
         """Run a procedure and return the result, or None if a plain web server answers "not found" (404)."""
         try:
-            return self._client.run(procedure)
+            return self.client.run(procedure)
         except OtherAnswer as error:
             if error.status != HTTPStatus.NOT_FOUND:
                 raise

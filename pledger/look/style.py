@@ -26,7 +26,8 @@ _PART = re.compile(r"(?m)^/\* == (\w+)\b.*\n")
 def style_sheet(*parts: str) -> str:
     """Return the rules that all pages share and those of ``parts``, without comments and spaces.
 
-    The parts of ``pledger.css`` are ``family``, ``office`` and ``status``. Raises `KeyError` for another.
+    The parts of ``pledger.css`` are ``family``, ``office``, ``status`` and ``report``. Raises `KeyError` for
+    another.
     """
     shared, *rest = _PART.split(_text_of("pledger.css"))
     by_name = dict(zip(rest[::2], rest[1::2], strict=True))

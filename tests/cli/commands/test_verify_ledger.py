@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
+from ledger.governance.events import Revoke
+from pledger.dossier import archive
 from pledger.dossier.audit import verify_place
-from tests.support.memory_ledger import World
+from tests.ledger.verify.test_agency import certified, pinned, tree
+from tests.support.forked_logs import reopened
+from tests.support.memory_ledger import HOUR, World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten
 
@@ -52,3 +57,32 @@ def test_progress_counts_all_logs_together(tmp_path: Path) -> None:
     place = str(folder_with(world.tree(), tmp_path))
     verify_place(place, world.ledger_id, "leaf", progress=lambda _, *numbers: told.append(numbers))
     assert told == [(2, 6), (4, 6), (6, 6)]
+
+
+def test_the_report_tells_of_a_repaired_fork_and_of_the_rights(tmp_path: Path) -> None:
+    kept, closed = pinned([3, 2])
+    new = reopened([kept, closed])
+    revocation = Revoke(key=new.key("clerk").public_key, suspect_from=None)
+    new.take(new.leaf(new.entry([revocation], by="registrar"), hour=HOUR + 48))
+    dossier, page = tmp_path / "dossier.zip", tmp_path / "report.html"
+    archive.write(dossier, sorted(certified(tree(kept, closed, eras=(new,), shared=3), new).items()))
+    say("verify", dossier, "--ledger", kept.world.ledger_id.hex(), "--report", page)
+    text = page.read_text("utf-8")
+    assert "<h1>Verified</h1>" in text and hashlib.sha256(dossier.read_bytes()).hexdigest() in text
+    assert "Entries moved into it: 2" in text and "the log had two histories" in text
+    assert "revoked on 6 Sep 2026" in text and 'class="even"' in text
+    assert "<script" not in text
+
+
+def test_a_failed_verification_has_a_report_too(tmp_path: Path) -> None:
+    page = tmp_path / "report.html"
+    say(*words_for(tmp_path, 1, 2), "--report", page, code=1)
+    assert "has signed two different histories" in page.read_text("utf-8")
+
+
+def test_log_reads_a_dossier(tmp_path: Path) -> None:
+    world, dossier = World(), tmp_path / "dossier.zip"
+    archive.write(dossier, sorted(world.tree().items()))
+    words = ("log", dossier, "--ledger", world.ledger_id.hex())
+    assert [row["index"] for row in ask(*words, "--agency", "sport")["entries"]] == [0, 1]
+    assert "centre, district, sport" in say(*words, code=2)

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance import events
-from node.service.status_page import REASONS, StatusPage
+from node.service.status_page import StatusPage
 from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
@@ -87,7 +88,7 @@ def test_entries_without_a_quorum_are_not_called_certified(tmp_path: Path) -> No
 
 
 def test_each_reason_for_a_repair_has_words() -> None:
-    assert REASONS.keys() == set(events.REASONS)
+    assert REASON_TEXTS.keys() == set(events.REASONS)
 
 
 @pytest.mark.slow

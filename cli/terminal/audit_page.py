@@ -1,0 +1,176 @@
+"""Draws the report that an auditor files: one printable page without scripts, which needs no other file."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from cli.terminal.ledger_verdict import MEANINGS, Demands, Outcome, added_lines
+from ledger.days import day_number, day_of
+from ledger.forks.reasons import REASON_TEXTS
+from ledger.governance.authorization import valid_grants
+from ledger.governance.events import Reconcile
+from ledger.origin import Place
+from ledger.verify.agency import AgencyVerifier
+from ledger.verify.log import LogVerifier
+from ledger.verify.report import Report
+from pledger.base.files import hash_file
+from pledger.base.version import VERSION
+from pledger.i18n import current, say, say_word, translated, translated_under
+from pledger.look.style import templates
+from pledger.spoken import spoken
+
+BARS_MAX = 36
+"""Most bars in the picture of a log, beside the last bar of each era."""
+WIDTH, HEIGHT = 144, 36
+"""Size of that picture, in its own units."""
+ROWS_MAX = 200
+"""Most problems, notes, and rights of one agency on the page."""
+_LAST_DAY = day_number(datetime.date.max)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Bar:
+    """The size of a log at the end of a day with entries, in the picture's units."""
+
+    left: float
+    width: float
+    height: float
+    era: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Right:
+    """The days (since 1970) on which a staff key could write."""
+
+    key: str
+    first_day: int
+    last_day: int
+    revoked_day: int | None
+    is_void: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgencyPart:
+    """An agency's log as the page shows it."""
+
+    title: str
+    log: LogVerifier
+    entries: int
+    first_day: int
+    bars: Sequence[Bar]
+    repairs: Sequence[tuple[int, Reconcile]]
+    """Each later era with the record that opened it."""
+    rights: Sequence[Right]
+
+
+def draw_report(
+    place: str,
+    report: Report,
+    outcome: Outcome,
+    demands: Demands,
+    *,
+    limits: Sequence[str],
+    now: datetime.datetime,
+) -> bytes:
+    """Return the page about the ledger at ``place``, in the current language.
+
+    ``limits`` say what the user's starting point does not prove.
+    """
+    audit = outcome.audit
+    titles = {agency: title for roster in audit.rosters for agency, title in roster.titles.items()}
+    page = templates(Path(__file__).parent, "status", "report").get_template("audit.html")
+    text = page.render(
+        say=say,
+        say_word=say_word,
+        spoken=spoken,
+        translated=translated,
+        translated_under=translated_under,
+        day=_day_text,
+        language=current(),
+        version=VERSION,
+        now=now,
+        place=place,
+        file_hash=hash_file(Path(place)).hex() if Path(place).is_file() else "",
+        report=report,
+        meaning=translated(MEANINGS[report.verdict]),
+        demands=demands,
+        added=added_lines(outcome.added),
+        limits=limits,
+        titles=titles,
+        parts=[_part(titles[agency.agency], agency, agency.log) for agency in audit.agencies if agency.log],
+        without_log=[titles[agency.agency] for agency in audit.agencies if not agency.log],
+        forked={
+            problem.log.split("/")[1]
+            for problem in report.problems
+            if problem.code in ("log.forked", "log.rewritten")
+        },
+        reasons=REASON_TEXTS,
+        rows_max=ROWS_MAX,
+        width=WIDTH,
+        height=HEIGHT,
+    )
+    return text.encode()
+
+
+def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
+    history = agency.history(log)
+    growth, before = [], 0
+    for branch, size in history:
+        growth += [(branch.origin.era, day, before + count) for day, count in _days(branch, size)]
+        before += size
+    return AgencyPart(
+        title=title,
+        log=log,
+        entries=before,
+        first_day=growth[0][1] if growth else 0,
+        bars=list(_bars([(era, count) for era, _, count in growth])),
+        repairs=[(branch.origin.era, branch.reconcile) for branch, _ in history if branch.reconcile],
+        rights=sorted(_rights(agency, log), key=lambda right: (right.first_day, right.key)),
+    )
+
+
+def _days(branch: LogVerifier, size: int) -> Iterator[tuple[int, int]]:
+    """Yield each day with entries among the first ``size``, and the size at its end."""
+    for day, count in branch.size_by_day.items():
+        yield day, min(count, size)
+        if count >= size:
+            return
+
+
+def _bars(growth: Sequence[tuple[int, int]]) -> Iterator[Bar]:
+    """Yield bars for pairs of era and size: evenly chosen ones, and the last of each era."""
+    step = len(growth) // BARS_MAX + 1
+    ends = set(dict(growth).items())
+    chosen = [point for number, point in enumerate(growth, 1) if number % step == 0 or point in ends]
+    for number, (era, size) in enumerate(chosen):
+        width = WIDTH / max(len(chosen), 8)
+        yield Bar(
+            left=number * width, width=0.8 * width, height=1 + (HEIGHT - 1) * size / chosen[-1][1], era=era
+        )
+
+
+def _rights(agency: AgencyVerifier, log: LogVerifier) -> Iterator[Right]:
+    authority = log.state.authority
+    branches = {branch.origin.era: branch for branch, _ in agency.history(log)}
+
+    def day_at(place: Place) -> int:
+        return next(day for day, size in branches[place.era].size_by_day.items() if size > place.index)
+
+    for key, grants in authority.grants.items():
+        valid, revoked = valid_grants(authority, key), authority.revoked.get(key)
+        for placed in grants:
+            yield Right(
+                key=key.hex()[:16],
+                first_day=placed.grant.valid_from,
+                last_day=placed.grant.valid_until,
+                revoked_day=None if revoked is None else day_at(revoked),
+                is_void=placed not in valid,
+            )
+
+
+def _day_text(number: int) -> str:
+    day = day_of(min(number, _LAST_DAY))
+    return f"{day:%d.%m.%Y}" if current() == "ru" else f"{day.day} {day:%b %Y}"

@@ -1,0 +1,16 @@
+"""The reasons for the repair of a log, in words for the status page and the auditor's report."""
+
+from __future__ import annotations
+
+from ledger.sentence import Sentence
+
+REASON_TEXTS = {
+    "fork": Sentence("the log had two histories"),
+    "key_lost": Sentence("a key was lost"),
+    "key_stolen": Sentence("a key was stolen"),
+    "restored": Sentence("restored from a backup"),
+    "wrong_hour": Sentence("the node's clock was wrong"),
+    "invalid_tail": Sentence("the log ended with invalid entries"),
+    "root_changed": Sentence("the root key was changed"),
+}
+"""The reasons for a repair, in words."""
