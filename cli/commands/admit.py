@@ -47,10 +47,10 @@ from node.admin.grants import (
 from node.admin.local_address import command_url
 from node.admin.roster_votes import vote_as_agency
 from node.directory.config import Config, is_url, load_config
-from node.directory.networks import is_on_loopback
 from node.directory.rosters import load_rosters
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.client.networks import is_on_loopback
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.check_code import parse_code

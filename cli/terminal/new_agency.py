@@ -14,11 +14,12 @@ from ledger.governance.names import check_telephone
 from node.admin.agency import AgencyPlan, free_loopback_url, id_from, plan_agency
 from node.admin.setup import ChosenPassphrases, offline_key_file
 from node.directory.config import Config
-from node.directory.networks import Network, closed_network
+from node.directory.networks import closed_network
 from node.service.folder import SHEET_FILE
 from pledger.base import system
 from pledger.base.keyfile import ROOT, check_new_passphrase, read_passphrase
 from pledger.base.system import ROOT_PASSPHRASE_VARIABLE
+from pledger.client.networks import Network
 from pledger.errors import Usage
 from pledger.i18n import say
 

@@ -26,12 +26,12 @@ from node.admin.peer_addresses import peer_addresses, peer_client
 from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
 from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
 from node.directory.config import FILE_NAME, Config, with_networks
-from node.directory.networks import Network
 from node.directory.rosters import check_following, load_rosters, save_roster
 from node.service.health import open_files
 from node.store.connect import is_begun
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
+from pledger.client.networks import Network
 from pledger.errors import Usage
 from pledger.protocol.join_request import (
     JoinRequest,

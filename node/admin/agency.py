@@ -21,11 +21,11 @@ from ledger.records.vocabulary import plain_digits
 from node.admin.keys import make_keys, same_passphrase_error
 from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
-from node.directory.networks import Network
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import keyfile, system
 from pledger.base.files import create_file, format_toml, make_folder, read_file
 from pledger.base.keyfile import ROOT, write_key_file
+from pledger.client.networks import Network
 from pledger.errors import Usage
 
 PUBLIC_FILE = "agency.json"

@@ -23,11 +23,11 @@ from node.admin.roster_drafts import check_recovery_handover
 from node.admin.roster_votes import InstallPlan, apply_install
 from node.admin.setup import ChosenPassphrases
 from node.directory.config import Config
-from node.directory.networks import is_on_loopback
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import check_for_agency
 from pledger.base.files import remove_files
 from pledger.client.http_client import HttpClient
+from pledger.client.networks import is_on_loopback
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.invitation import Invitation, RosterFiles, invitation_to

@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 from ledger.log.state import ChainState
 from ledger.records.record_types import RecordSchema
 from node.directory.config import Config, is_url
-from node.directory.networks import is_allowed
 from node.directory.rosters import Rosters
+from pledger.client.networks import is_allowed
 from pledger.i18n import family_languages
 
 _PUBLIC_NAME = re.compile(r"(?:[a-z0-9_-]+\.)+(?!localhost$)[a-z][a-z0-9-]*")
