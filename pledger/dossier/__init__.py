@@ -1,1 +1,1 @@
-"""A ledger as files: reads, writes and publishes folders and ZIP files."""
+"""A ledger as files: reads, writes, publishes and watches folders and ZIP files."""

@@ -1,0 +1,127 @@
+"""``pledger watch``: a monitor for outsiders, which keeps a copy of a ledger and reports its changes."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from ipaddress import ip_network
+from pathlib import Path
+from random import Random
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import ADDRESS, FOLDER, command, network_option, now
+from ledger.log.layout import Source
+from ledger.sentence import Sentence
+from pledger.client.http_client import HttpClient
+from pledger.client.networks import Network, is_allowed
+from pledger.dossier.monitor import Monitor, Observation, Round
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.i18n import say, translated
+from pledger.protocol.invitation import Invitation, parse_invitation
+
+LABELS = {
+    "alarm": Sentence("ALARM: {text}"),
+    "doubt": Sentence("doubt: {text}"),
+    "news": Sentence("new: {text}"),
+}
+"""The line for each weight of an observation, the gravest first."""
+
+
+@command("watch", "pledger watch watched INVITATION")
+@click.argument("folder", type=FOLDER)
+@click.argument("text", type=ADDRESS, metavar="INVITATION")
+@click.option(
+    "--every",
+    "pause_s",
+    type=click.IntRange(1),
+    metavar="SECONDS",
+    help="Go on until stopped, with this pause between two rounds; otherwise do one round.",
+)
+@click.option(
+    "--silent-days",
+    type=click.IntRange(1),
+    default=14,
+    show_default=True,
+    help="Report a log that has had no entry for so many days.",
+)
+@network_option
+def watch(folder: Path, text: str, pause_s: int | None, silent_days: int, networks: Sequence[str]) -> None:
+    """Keep a copy of a ledger, and report forks, rewrites, silent logs and every change of its rules.
+
+    Needs no key. Each round asks several nodes, and verifies what is new. It ends with 1 after an alarm, and
+    with 3 if a node does not answer or a log is silent. The copy is in FOLDER/copy.
+    """
+    if pause_s is not None and output.is_json_wanted():
+        raise Usage("--json prints one round: leave out --every")
+    invitation, opened = parse_invitation(text), _networks(networks)
+    run = partial(_run_round, folder, invitation, opened, 24 * silent_days)
+    found = run()
+    value = {
+        "entries": found.entries,
+        "nodes": sorted(found.answered),
+        "observations": [
+            {"weight": seen.weight, "code": seen.code, "text": translated(seen.text)}
+            for seen in found.observations
+        ],
+    }
+    output.show(value, *_lines(found, found.observations))
+    while pause_s is not None:
+        time.sleep(pause_s)
+        told, found = {seen for seen in found.observations if seen.weight != "news"}, run()
+        if untold := [seen for seen in found.observations if seen not in told]:
+            output.show({}, *_lines(found, untold))
+    weights = {seen.weight for seen in found.observations}
+    output.finish(
+        output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
+    )
+
+
+def _networks(texts: Sequence[str]) -> list[Network]:
+    try:
+        return [ip_network(text) for text in texts]
+    except ValueError:
+        raise Usage("--network takes a network such as 10.0.0.0/8") from None
+
+
+def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int) -> Round:
+    connect = partial(_connect, invitation, networks)
+    with output.progress() as step:
+        monitor = Monitor(folder, invitation, connect, silent_hours=silent_hours, progress=step)
+        return monitor.run_round(int(now().timestamp()) // 3600, Random())
+
+
+@contextmanager
+def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
+    """Yield a node's files. The user has chosen the invitation's address, and agencies all the others."""
+
+    def is_open(address: str) -> bool:
+        """Return whether the monitor may connect to an IP address."""
+        return url == invitation.url or is_allowed(address, invitation.url, networks)
+
+    with HttpClient(url, is_allowed=is_open) as client:
+        yield HttpSource(client)
+
+
+def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:
+    """Return a line about the round, and one for each of the ``observations``, the gravest first."""
+    heading = say(
+        "{time} UTC: entries in the copy: {entries}; nodes that answered: {nodes}",
+        f"{now():%Y-%m-%d %H:%M}",
+        found.entries,
+        len(found.answered),
+    )
+    lines = [
+        say(label, seen.text)
+        for weight, label in LABELS.items()
+        for seen in observations
+        if seen.weight == weight
+    ]
+    return [heading, *lines]
+
+
+COMMANDS = [watch]

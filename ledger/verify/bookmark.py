@@ -1,0 +1,65 @@
+"""Keeps the state of a verified log in a few plain values, so that a later run judges only the new leaves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ledger.governance import authorization
+from ledger.governance.authorization import Authority
+from ledger.governance.events import Governance, Revoke, encode_governance, parse_governance
+from ledger.governance.roster import Roster
+from ledger.log.state import ChainState
+from ledger.origin import Origin, Place
+from ledger.tlog.merkle import CompactRange
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Bookmark:
+    """A `ChainState` after the last moved entry of its era, in which nothing is undecided."""
+
+    origin: Origin
+    size: int
+    subtrees: tuple[bytes, ...]
+    head: bytes
+    hour: int
+    records: tuple[tuple[Place, bytes, bytes], ...]
+    """Place, author and body of the public records in force, in the order in which they took effect."""
+
+
+def bookmark_of(state: ChainState) -> Bookmark:
+    """Return the bookmark of a state. Its size grows with the cards and grants, and not with the entries."""
+    records = sorted(_records_in_force(state.authority), key=lambda placed: placed[0])
+    return Bookmark(
+        origin=state.origin,
+        size=state.size,
+        subtrees=state.tree.hashes,
+        head=state.head,
+        hour=state.hour,
+        records=tuple((place, author, encode_governance(record)) for place, author, record in records),
+    )
+
+
+def state_at(bookmark: Bookmark, rosters: Sequence[Roster]) -> ChainState:
+    """Return a state that judges the next leaves as the bookmarked state does. Nothing is checked again."""
+    authority = Authority(origin=bookmark.origin, rosters={roster.hash: roster for roster in rosters})
+    for place, author, body in bookmark.records:
+        authority = authorization.apply(authority, parse_governance(body), body, author, place)
+    return ChainState(
+        ledger_id=rosters[0].hash,
+        origin=bookmark.origin,
+        authority=authority,
+        tree=CompactRange.of(bookmark.size, bookmark.subtrees),
+        head=bookmark.head,
+        hour=bookmark.hour,
+    )
+
+
+def _records_in_force(authority: Authority) -> Iterator[tuple[Place, bytes, Governance]]:
+    """Yield the records by kind, in the order of the kinds within an entry. Some authors do not matter."""
+    yield from ((placed.place, b"", placed.adopt) for placed in authority.adopts)
+    yield from ((placed.place, placed.author, placed.card) for placed in authority.cards)
+    for grants in authority.grants.values():
+        yield from ((placed.place, placed.author, placed.grant) for placed in grants)
+    for key, place in authority.revoked.items():
+        yield place, b"", Revoke(key=key, suspect_from=authority.stolen.get(key))

@@ -1,0 +1,182 @@
+"""Watches a ledger from outside: keeps a copy, asks several nodes, and reports what is new or wrong.
+
+A monitor has no key and trusts no node. Its strength is its memory: the copy never loses a signed checkpoint
+(`pledger.dossier.publishing`), so even all agencies together cannot replace a history unseen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from random import Random
+from typing import Literal, TypeAlias
+
+from ledger.days import hour_text
+from ledger.errors import Conflict, LedgerError, MissingData, StoreError, VerificationError
+from ledger.governance.roster import Roster
+from ledger.log.layout import LogPath, Progress, Source
+from ledger.rules import RULES
+from ledger.sentence import Sentence, unpack
+from ledger.verify.changes import log_changes, roster_changes
+from ledger.verify.rosters import read_checked_rosters
+from pledger.base.files import make_folder, open_to_append
+from pledger.base.system import held
+from pledger.dossier.publishing import publish
+from pledger.dossier.sources import branches_in
+from pledger.dossier.verified_copy import Verified, VerifiedCopy
+from pledger.protocol.invitation import Invitation
+
+Weight: TypeAlias = Literal["news", "doubt", "alarm"]
+Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
+"""Function that opens the files of the node at an address."""
+
+NODES_MAX = 5
+"""Most agencies whose nodes a round asks, beside the invitation's node. They are chosen by chance."""
+LOCK_FILE = "watch.lock"
+_FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
+"""Rules that leave a verdict incomplete, although an agency has signed two histories."""
+
+
+@dataclass(frozen=True, slots=True)
+class Observation:
+    """Something that a round has found. An alarm is a proof of wrongdoing; a doubt may pass by itself."""
+
+    weight: Weight
+    code: str
+    """The code of a change, a rule, or one of rewrite, false, unanswered, behind, silent, note."""
+    text: str
+
+
+@dataclass(slots=True)
+class Round:
+    """What a monitor has learned in one round."""
+
+    observations: list[Observation] = field(default_factory=list)
+    asked: set[str] = field(default_factory=set)
+    answered: set[str] = field(default_factory=set)
+    """Addresses of the nodes whose files were taken."""
+    confirmed: set[LogPath] = field(default_factory=set)
+    """The copy's checkpoints whose leaves a node has shown in full."""
+    entries: int = 0
+
+
+class Monitor:
+    """Watches the ledger of an invitation, with a copy in a folder."""
+
+    def __init__(
+        self, folder: Path, invitation: Invitation, connect: Connect, *, silent_hours: int, progress: Progress
+    ) -> None:
+        """Prepare the rounds. A log counts as silent after ``silent_hours`` without an entry."""
+        self._folder = folder
+        self._invitation = invitation
+        self._connect = connect
+        self._silent_hours = silent_hours
+        self._progress = progress
+        self._copy = VerifiedCopy(folder, progress)
+
+    def run_round(self, hour: int, chance: Random) -> Round:
+        """Bring the copy up to date, verify what is new, and return the findings. ``hour`` is since 1970.
+
+        A node's failure is a finding. Raise `LedgerError` if the folder cannot be used, if the invitation
+        does not fit the copy, or if the very first node fails.
+        """
+        make_folder(self._folder)
+        with open_to_append(self._folder / LOCK_FILE) as lock, held(lock) as is_held:
+            if not is_held:
+                raise Conflict("another pledger watch works in {folder}", self._folder)
+            return self._run_round(hour, chance)
+
+    def _run_round(self, hour: int, chance: Random) -> Round:
+        found, before = Round(), self._copy.last()
+        if before is None:
+            self._take(self._invitation.url, found, self._invitation.check_rosters)
+        else:
+            self._ask([self._invitation.url], found)
+        rosters = self._invitation.read_rosters(self._copy.source)
+        known = before or self._copy.verify(rosters, None)
+        agencies = list(rosters[-1].agencies)
+        for agency in chance.sample(agencies, min(NODES_MAX, len(agencies))):
+            self._ask(_addresses(agency, known, rosters[-1]), found)
+        rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
+        after = self._copy.verify(rosters, known)
+        found.observations += _verified_news(before, after, rosters)
+        found.observations += self._stalled_logs(after, rosters[-1], found, hour)
+        found.observations = list(dict.fromkeys(found.observations))
+        found.entries = sum(log.counts.entries for log in after.logs.values())
+        return found
+
+    def _ask(self, urls: Sequence[str], found: Round) -> None:
+        """Take the files of a node at the first of its addresses that answers, unless that was done."""
+        for url in urls:
+            if url not in found.asked:
+                try:
+                    self._take(url, found, lambda rosters: None)
+                except StoreError:
+                    raise
+                except VerificationError as error:
+                    found.observations.append(Observation("alarm", "false", _about(url, error)))
+                except LedgerError as error:
+                    found.observations.append(Observation("doubt", "unanswered", _about(url, error)))
+            if url in found.answered:
+                return
+
+    def _take(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
+        found.asked.add(url)
+        with self._connect(url) as source:
+            ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
+            result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
+        found.answered.add(url)
+        found.confirmed |= result.confirmed
+        found.observations += [
+            Observation("alarm", "rewrite", _about(url, error)) for error in result.rewrites
+        ]
+
+    def _stalled_logs(
+        self, verified: Verified, roster: Roster, found: Round, hour: int
+    ) -> Iterator[Observation]:
+        """Yield the logs of which no node has what the copy has, and the logs without a recent entry."""
+        for agency, log in verified.logs.items():
+            if agency not in roster.agencies:
+                continue
+            if found.answered and log.path not in found.confirmed:
+                is_own_word = not found.answered.isdisjoint(_addresses(agency, verified, roster))
+                text = Sentence(
+                    "{origin}: no node that answered has the {size} entries of the copy any more",
+                    log.bookmark.origin,
+                    log.bookmark.size,
+                )
+                yield Observation("alarm" if is_own_word else "doubt", "behind", text)
+            if hour - log.bookmark.hour >= self._silent_hours:
+                text = Sentence(
+                    "{agency}: no new entry since {hour} UTC", agency, hour_text(log.bookmark.hour)
+                )
+                yield Observation("doubt", "silent", text)
+
+
+def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:
+    """Return the addresses of an agency's node: those on its card, then that in the roster."""
+    on_card = verified.logs[agency].urls if agency in verified.logs else ()
+    return list(dict.fromkeys(filter(None, (*on_card, roster.urls.get(agency)))))
+
+
+def _about(url: str, error: LedgerError) -> str:
+    return Sentence("{url}: {problem}", url, error)
+
+
+def _verified_news(
+    before: Verified | None, after: Verified, rosters: Sequence[Roster]
+) -> Iterator[Observation]:
+    """Yield all problems of the copy, and the changes and warnings that are new."""
+    for rule, text in after.problems:
+        is_doubt = RULES[rule].error is MissingData and rule not in _FORK_RULES
+        yield Observation("doubt" if is_doubt else "alarm", rule, unpack(text))
+    if before is not None:
+        old, new = ({agency: log.counts for agency, log in state.logs.items()} for state in (before, after))
+        for change in (*roster_changes(rosters, before.rosters), *log_changes(old, new)):
+            yield Observation("news", change.code, change.text)
+    for text in after.warnings:
+        if before is None or text not in before.warnings:
+            yield Observation("news", "note", unpack(text))

@@ -1,0 +1,211 @@
+"""Verifies a growing copy of a ledger again and again, and reads only what is new.
+
+::
+
+    FOLDER/copy/             the static tree
+    FOLDER/verified.json     what was verified: a `Verified`
+    FOLDER/entries/AGENCY    16 bytes of each entry id in the agency's log, to find a repeated entry
+
+The short way can only accept: logs without problems that have grown by valid leaves. After anything else,
+such as a roster version, an era, a branch or an invalid leaf, the whole copy is verified.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from tempfile import TemporaryFile
+
+from ledger import codec
+from ledger.errors import LedgerError, Malformed
+from ledger.governance.roster import Roster, members_of
+from ledger.log.layout import LogPath, Progress, format_tree_path
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import ChainState, extend
+from ledger.origin import Origin, is_era
+from ledger.sentence import Sentence, pack
+from ledger.tlog.tiles import TILE_WIDTH, bundles_of, decode_bundle
+from ledger.verify.agency import AgencyVerifier
+from ledger.verify.bookmark import Bookmark, bookmark_of, state_at
+from ledger.verify.changes import LogCounts, audited_counts, counts_of
+from ledger.verify.ledger import audit
+from ledger.verify.log import LogVerifier
+from pledger.base.files import make_folder, read_file, replace_file
+from pledger.base.workers import verify_many
+from pledger.dossier.histories import StoredBranch, read_branch, read_branches
+from pledger.dossier.sources import DirectorySource
+
+COPY, VERIFIED_FILE, ENTRIES = "copy", "verified.json", "entries"
+ID_BYTES = 16
+"""Bytes of an entry id that are kept. Two entries that agree in them only cause a whole verification."""
+FILE_BYTES_MAX = 1 << 32
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VerifiedLog:
+    """The end of an agency's log in the copy."""
+
+    branch: str
+    bookmark: Bookmark
+    counts: LogCounts
+    urls: tuple[str, ...]
+    """The addresses on the agency's card."""
+
+    @property
+    def path(self) -> LogPath:
+        """Path of the log's checkpoint."""
+        return LogPath(self.bookmark.origin.agency, self.bookmark.origin.era, self.branch, "checkpoint")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Verified:
+    """The result of the last verification. Texts are packed (`ledger.sentence.pack`)."""
+
+    rosters: int
+    sizes: dict[str, int]
+    """What was verified: the size of each checkpoint, and the number of files in each folder of evidence."""
+    logs: dict[str, VerifiedLog]
+    problems: tuple[tuple[str, str], ...]
+    """Rule and text of each problem."""
+    warnings: tuple[str, ...]
+
+
+class VerifiedCopy:
+    """The copy in a folder, and what is known about it."""
+
+    def __init__(self, folder: Path, progress: Progress) -> None:
+        self._folder = folder
+        self._progress = progress
+        self.path = folder / COPY
+        self.source = DirectorySource(self.path)
+
+    def last(self) -> Verified | None:
+        """Return the result of the last verification; None if there was none, or its file is damaged."""
+        path = self._folder / VERIFIED_FILE
+        if path.exists():
+            with suppress(Malformed):
+                return codec.load_json(Verified, read_file(path, bytes_max=FILE_BYTES_MAX), path)
+        return None
+
+    def verify(self, rosters: Sequence[Roster], last: Verified | None) -> Verified:
+        """Verify what the copy has gained since ``last``; store the result, and return it."""
+        sizes = dict(self._sizes(rosters))
+        if last is not None and (last.rosters, last.sizes) == (len(rosters), sizes):
+            return last
+        verified = (last and self._verify_new(rosters, last, sizes)) or self._verify_all(rosters, sizes)
+        replace_file(self._folder / VERIFIED_FILE, codec.dump_json(verified))
+        return verified
+
+    def _sizes(self, rosters: Sequence[Roster]) -> Iterator[tuple[str, int]]:
+        """Yield the items of `Verified.sizes`. The work does not depend on the number of entries."""
+        for agency in members_of(rosters):
+            held = {path.name for path in self.path.glob(f"log/{agency}/*")}
+            for era in sorted(int(name) for name in held if is_era(name)):
+                origin = Origin(rosters[0].ledger, agency, era)
+                for branch in read_branches(self.source, origin):
+                    yield format_tree_path(branch.path), branch.checkpoint.size
+                for folder in (f"{origin.path}/evidence", f"{origin.path}/unexplained"):
+                    yield folder, len(list(self.path.glob(f"{folder}/*")))
+
+    def _verify_all(self, rosters: Sequence[Roster], sizes: dict[str, int]) -> Verified:
+        found = audit(
+            self.source,
+            rosters[0].hash,
+            check_signatures=verify_many,
+            progress=self._progress,
+            scratch=TemporaryFile,
+        )
+        counts, logs = audited_counts(found), {}
+        for agency in found.agencies:
+            if agency.log is not None:
+                self._store_ids(agency.agency, b"".join(_ids_of(agency, agency.log)))
+                logs[agency.agency] = _verified_log(
+                    agency.log.branch, agency.log.state, counts[agency.agency]
+                )
+        problems = [
+            (problem.code, pack(Sentence("{origin}: {problem}", problem.log or COPY, problem)))
+            for problem in found.report.problems
+        ]
+        warnings = tuple(map(pack, found.report.warnings))
+        return Verified(
+            rosters=len(rosters), sizes=sizes, logs=logs, problems=tuple(problems), warnings=warnings
+        )
+
+    def _verify_new(
+        self, rosters: Sequence[Roster], last: Verified, sizes: dict[str, int]
+    ) -> Verified | None:
+        """Return the result if the logs have only grown, by valid leaves; None if in doubt."""
+        changed = {name for name, _ in sizes.items() ^ last.sizes.items()}
+        grown = {agency: log for agency, log in last.logs.items() if format_tree_path(log.path) in changed}
+        if last.problems or last.rosters != len(rosters) or len(grown) < len(changed):
+            return None
+        logs = dict(last.logs)
+        for agency, log in grown.items():
+            try:
+                extended = self._extended(log, rosters) if agency in rosters[-1].agencies else None
+            except LedgerError:
+                return None
+            if extended is None:
+                return None
+            logs[agency] = extended
+        return replace(last, sizes=sizes, logs=logs)
+
+    def _extended(self, log: VerifiedLog, rosters: Sequence[Roster]) -> VerifiedLog | None:
+        """Judge the leaves after a bookmark; return the new end of the log, or None if anything is wrong."""
+        origin, state = log.bookmark.origin, state_at(log.bookmark, rosters)
+        branch, new_ids = read_branch(self.source, origin, log.branch), list[bytes]()
+        if branch is None:
+            return None
+        for raws in _leaves_from(branch, state.size):
+            state, judged = extend(state, raws, lambda entry_id: False, verify_many)
+            if any(leaf.violations for leaf in judged):
+                return None
+            new_ids += [leaf.leaf.header.entry_id[:ID_BYTES] for leaf in judged if leaf.leaf]
+            self._progress(str(origin), state.size, branch.checkpoint.size)
+        known_bytes = log.counts.entries * ID_BYTES
+        known = read_file(self._folder / ENTRIES / origin.agency, bytes_max=FILE_BYTES_MAX)[:known_bytes]
+        if (
+            state.tree.root() != branch.checkpoint.root
+            or len(known) < known_bytes
+            or _has_repeats(known, new_ids)
+        ):
+            return None
+        self._store_ids(origin.agency, known + b"".join(new_ids))
+        return _verified_log(log.branch, state, counts_of(state, log.counts.entries + len(new_ids)))
+
+    def _store_ids(self, agency: str, ids: bytes) -> None:
+        make_folder(self._folder / ENTRIES)
+        replace_file(self._folder / ENTRIES / agency, ids)
+
+
+def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> VerifiedLog:
+    card = state.authority.card
+    return VerifiedLog(
+        branch=branch, bookmark=bookmark_of(state), counts=counts, urls=card.card.urls if card else ()
+    )
+
+
+def _leaves_from(branch: StoredBranch, start: int) -> Iterator[list[bytes]]:
+    """Yield the leaves from index ``start`` on, bundle by bundle."""
+    for bundle in bundles_of(start, branch.checkpoint.size):
+        raws = decode_bundle(branch.read(bundle) or b"", bundle.width)
+        yield raws[max(0, start - bundle.index * TILE_WIDTH) :]
+
+
+def _ids_of(agency: AgencyVerifier, log: LogVerifier) -> Iterator[bytes]:
+    """Yield the shortened id of each entry in the history of ``log``; zeros for bytes that are no leaf."""
+    for branch, size in agency.history(log):
+        for raw in branch.leaves(0, size):
+            try:
+                yield parse_leaf(raw).header.entry_id[:ID_BYTES]
+            except Malformed:
+                yield bytes(ID_BYTES)
+
+
+def _has_repeats(known: bytes, new_ids: Sequence[bytes]) -> bool:
+    """Return whether a new id stands twice, or among the joined ids in ``known``."""
+    distinct = set(new_ids)
+    old_ids = (known[at : at + ID_BYTES] for at in range(0, len(known), ID_BYTES))
+    return len(distinct) < len(new_ids) or not distinct.isdisjoint(old_ids)

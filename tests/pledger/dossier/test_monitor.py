@@ -1,0 +1,142 @@
+"""A monitor catches what the agencies do together, and its work depends on the news alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from ledger.governance.events import Revoke
+from ledger.log.layout import Source
+from ledger.log.leaf import parse_leaf
+from ledger.verify.bookmark import bookmark_of, state_at
+from ledger.verify.ledger import quiet
+from pledger.dossier.monitor import Monitor
+from pledger.dossier.sources import DirectorySource
+from pledger.protocol.invitation import Invitation
+from pledger.protocol.messages import Unreachable
+from tests.independent_verifier.test_verifier import rich
+from tests.support.big_log import fill
+from tests.support.forked_logs import work
+from tests.support.memory_ledger import HOUR, MemorySource, World, record
+from tests.support.rewrites import rewritten
+
+INVITED, ON_CARDS = "http://127.0.0.1:2", "http://127.0.0.1:1"
+Files = dict[str, bytes]
+
+
+def observed(
+    folder: Path, ledger_id: bytes, nodes: dict[str, Files], hour: int = HOUR
+) -> set[tuple[str, str]]:
+    """Run a round of a new monitor against the ``nodes``; return weight and code of the observations."""
+
+    @contextmanager
+    def connect(url: str) -> Iterator[Source]:
+        if url not in nodes:
+            raise Unreachable("no answer")
+        yield MemorySource(nodes[url])
+
+    invitation = Invitation(url=INVITED, ledger_id=ledger_id, roster_hash=ledger_id)
+    found = Monitor(folder, invitation, connect, silent_hours=24, progress=quiet).run_round(hour, Random(1))
+    return {(seen.weight, seen.code) for seen in found.observations}
+
+
+def everywhere(files: Files) -> dict[str, Files]:
+    return {INVITED: files, ON_CARDS: files}
+
+
+def watched(folder: Path, world: World) -> set[tuple[str, str]]:
+    return observed(folder, world.ledger_id, everywhere(world.tree()))
+
+
+@pytest.fixture
+def reads(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str]]:
+    """The kind of source and the path of each read, from nodes and from the copy."""
+    paths: list[tuple[str, str]] = []
+    for kind in (MemorySource, DirectorySource):
+
+        def read(source: Source, path: str, offset: int = 0, *, bytes_max: int, real: Any = kind.read) -> Any:
+            paths.append((type(source).__name__, path))
+            return real(source, path, offset, bytes_max=bytes_max)
+
+        monkeypatch.setattr(kind, "read", read)
+    return paths
+
+
+@pytest.mark.parametrize(("added", "code"), [(2, "rewrite"), (1, "rewrite"), (0, "behind")])
+def test_the_monitor_alone_catches_a_rewrite_by_all_agencies(added: int, code: str, tmp_path: Path) -> None:
+    ledger_id, before, after = rewritten(1, added)
+    assert observed(tmp_path, ledger_id, everywhere(before)) == set()
+    for _ in range(2):
+        assert ("alarm", code) in observed(tmp_path, ledger_id, everywhere(after))
+
+
+def test_a_node_on_a_card_gives_away_a_fork(tmp_path: Path) -> None:
+    ledger_id, one, other = rewritten()
+    assert ("alarm", "log.forked") in observed(tmp_path, ledger_id, {INVITED: one, ON_CARDS: other})
+
+
+def test_a_silent_log_and_a_silent_node_are_doubts(tmp_path: Path) -> None:
+    world = World()
+    found = observed(tmp_path, world.ledger_id, {INVITED: world.tree()}, HOUR + 24)
+    assert found == {("doubt", "silent"), ("doubt", "unanswered")}
+
+
+def test_a_change_of_the_roster_is_reported_once(tmp_path: Path) -> None:
+    world = World()
+    watched(tmp_path, world)
+    world.next_roster(world.root_names, last_write_day=30_000)
+    assert watched(tmp_path, world) == {("news", "roster")}
+    assert watched(tmp_path, world) == set()
+
+
+def test_only_the_new_leaves_are_read(tmp_path: Path, reads: list[tuple[str, str]]) -> None:
+    world = World(("sport",))
+    log = world.logs["sport"]
+    fill(log, 600)
+    watched(tmp_path, world)
+    log.take(log.leaf(log.entry([log.grant("coach")], by="registrar"), hour=log.state.hour))
+    work(log, by="coach")
+    reads.clear()
+    assert watched(tmp_path, world) == {("news", "entries"), ("news", "grants")}
+    assert {path for _, path in reads if "/entries/" in path} == {"log/sport/1/tile/entries/002.p/92"}
+
+
+@pytest.mark.parametrize("rule", ["entry.repeated", "author.revoked"])
+def test_a_new_leaf_is_judged_by_the_old_leaves(rule: str, tmp_path: Path) -> None:
+    world = World(("sport",))
+    log = world.logs["sport"]
+    log.take(
+        log.leaf(log.entry([Revoke(key=log.key("clerk").public_key, suspect_from=None)], by="registrar"))
+    )
+    watched(tmp_path, world)
+    entry = parse_leaf(log.leaves[-1]).entry if rule == "entry.repeated" else log.private([record()])
+    log.append(log.leaf(entry))
+    assert ("alarm", rule) in watched(tmp_path, world)
+
+
+def test_a_bookmark_gives_the_state_back() -> None:
+    world = rich()
+    state = world.logs["centre"].state
+    again = state_at(bookmark_of(state), [world.roster])
+    assert again.authority == state.authority and again.tree.root() == state.tree.root()
+    assert (again.head, again.hour) == (state.head, state.hour)
+
+
+@pytest.mark.slow
+def test_a_round_without_news_costs_the_same_at_any_size(
+    tmp_path: Path, reads: list[tuple[str, str]]
+) -> None:
+    rounds = []
+    for entries in (1_000, 10_000):
+        world = World(("sport",))
+        fill(world.logs["sport"], entries)
+        watched(tmp_path / str(entries), world)
+        reads.clear()
+        assert watched(tmp_path / str(entries), world) == set()
+        rounds.append(list(reads))
+    assert rounds[0] == rounds[1] and not [path for _, path in rounds[0] if "/tile/" in path]
