@@ -35,7 +35,7 @@ from pledger.base.system import as_typed
 from pledger.dossier import archive
 from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.archive import eras_of
-from pledger.dossier.histories import StoredBranch, read_branch, read_branches, two_histories
+from pledger.dossier.histories import PublishedBranch, read_branch, read_branches, two_histories
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import branches_in
 from pledger.errors import Rewritten
@@ -182,7 +182,7 @@ def _choose_sources(
     return chosen
 
 
-def _rank(newest: StoredBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
+def _rank(newest: PublishedBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
     """Return how much of a log the source of its ``newest`` era has. Only its own node has the witnesses."""
     fork_files = sum(_count_fork_files(newest.source, origin) for origin in eras)
     return newest.checkpoint.size, fork_files, newest.read(WITNESSED_FILE) is not None

@@ -18,7 +18,7 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import Demands, Outcome, added_lines, explain, verify_ledger
+from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, explain, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -142,7 +142,7 @@ def verify(
     _show_verdict(place, outcome.audit.report, trust, outcome, notes)
 
 
-def _write_page(path: Path, place: str, outcome: Outcome, demands: Demands, trust: Trust) -> None:
+def _write_page(path: Path, place: str, outcome: AuditOutcome, demands: Demands, trust: TrustAnchor) -> None:
     """Write the report on the ledger at ``place`` as a page of HTML."""
     from cli.terminal.audit_page import draw_report  # loads Jinja, which a plain verification does not need
 
@@ -186,7 +186,11 @@ def _show_file(target: str, what: str, *notes: str) -> None:
 
 
 def _show_verdict(
-    target: str, report: Report, trust: TrustAnchor, outcome: Outcome | None = None, notes: Sequence[str] = ()
+    target: str,
+    report: Report,
+    trust: TrustAnchor,
+    outcome: AuditOutcome | None = None,
+    notes: Sequence[str] = (),
 ) -> None:
     """Print a report with its limits, and end the program with the exit code for its verdict.
 

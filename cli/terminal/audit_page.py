@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.terminal.ledger_verdict import MEANINGS, Demands, Outcome, added_lines
+from cli.terminal.ledger_verdict import MEANINGS, AuditOutcome, Demands, added_lines
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance.authorization import valid_grants
@@ -69,7 +69,7 @@ class AgencyPart:
 def draw_report(
     place: str,
     report: Report,
-    outcome: Outcome,
+    outcome: AuditOutcome,
     demands: Demands,
     *,
     limits: Sequence[str],

@@ -11,7 +11,7 @@ from ledger.errors import VerificationError
 from ledger.log.layout import Progress
 from ledger.sentence import Sentence
 from ledger.tlog.policy import Policy
-from ledger.verify.changes import Change, audited_counts, log_changes, roster_changes
+from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
 from ledger.verify.outside import witnessed
 from ledger.verify.report import Level, Report
@@ -42,15 +42,15 @@ class Demands:
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class AuditOutcome:
     """The result of a verification."""
 
     audit: Audit
-    added: Sequence[Change] | None = None
+    added: Sequence[LedgerChange] | None = None
     """What is new since the earlier dossier; None without one, or if the ledger does not continue it."""
 
 
-def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | None) -> Outcome:
+def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | None) -> AuditOutcome:
     """Verify the ledger at ``place``; raise `VerificationError` if the earlier dossier itself is false.
 
     All cores of this machine work on the signatures, or the Dask cluster at the address ``dask``.
@@ -81,7 +81,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         )
         if demands.witnesses is not None and new.rosters:
             new = replace(new, report=witnessed(new, demands.witnesses))
-        return Outcome(new) if old is None or not new.rosters else _compared(old, new)
+        return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new)
 
 
 def explain(report: Report) -> list[str]:
@@ -100,7 +100,7 @@ def explain(report: Report) -> list[str]:
     return [size, translated(MEANINGS[report.verdict])]
 
 
-def added_lines(added: Sequence[Change] | None) -> list[str]:
+def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:
     """Return the lines about the comparison with an earlier dossier, if the ledger continues one."""
     if added is None:
         return []
@@ -122,15 +122,15 @@ def _check_usable(place: str, old: Audit) -> None:
         )
 
 
-def _compared(old: Audit, new: Audit) -> Outcome:
+def _compared(old: Audit, new: Audit) -> AuditOutcome:
     report = continued(old, new)
     if len(report.problems) > len(new.report.problems):
-        return Outcome(replace(new, report=report))
+        return AuditOutcome(replace(new, report=report))
     added = [
         *roster_changes(new.rosters, len(old.rosters)),
         *log_changes(audited_counts(old), audited_counts(new)),
     ]
-    return Outcome(replace(new, report=report), added)
+    return AuditOutcome(replace(new, report=report), added)
 
 
 def _bar(step: Progress, label: str) -> Progress:

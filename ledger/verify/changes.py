@@ -18,7 +18,7 @@ _VALUE_CHARS = 200
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class LedgerChange:
     """Something that was added or changed."""
 
     code: str
@@ -58,36 +58,36 @@ def audited_counts(audit: Audit) -> dict[str, LogCounts]:
     }
 
 
-def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts]) -> Iterator[Change]:
+def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts]) -> Iterator[LedgerChange]:
     """Yield what each agency's log has gained."""
     for agency, new in after.items():
         old = before.get(agency, LogCounts())
         if new.era > old.era:
-            yield Change("era", Sentence("{agency}: a repair has opened era {era}", agency, new.era))
+            yield LedgerChange("era", Sentence("{agency}: a repair has opened era {era}", agency, new.era))
         if (count := new.entries - old.entries) > 0:
-            yield Change("entries", Sentence("{agency}: new entries: {number}", agency, count))
+            yield LedgerChange("entries", Sentence("{agency}: new entries: {number}", agency, count))
         elif count < 0:
-            yield Change(
+            yield LedgerChange(
                 "entries", Sentence("{agency}: entries that no longer count: {number}", agency, -count)
             )
         if (count := new.grants - old.grants) > 0:
-            yield Change("grants", Sentence("{agency}: new rights to write: {number}", agency, count))
+            yield LedgerChange("grants", Sentence("{agency}: new rights to write: {number}", agency, count))
         if (count := new.revocations - old.revocations) > 0:
-            yield Change("revocations", Sentence("{agency}: revoked keys: {number}", agency, count))
+            yield LedgerChange("revocations", Sentence("{agency}: revoked keys: {number}", agency, count))
         if new.cards > old.cards > 0:
-            yield Change("card", Sentence("{agency}: new keys or addresses", agency))
+            yield LedgerChange("card", Sentence("{agency}: new keys or addresses", agency))
 
 
-def roster_changes(rosters: Sequence[Roster], known: int) -> Iterator[Change]:
+def roster_changes(rosters: Sequence[Roster], known: int) -> Iterator[LedgerChange]:
     """Yield the changes in each roster version after the first ``known``: in words, then value by value."""
     for before, after in pairwise(rosters[max(known, 1) - 1 :]):
         changes = [*_member_changes(before, after), *_schema_changes(before, after)]
         for found in differences(before, after):
             if found.path not in ("version", "prev"):
                 old, new = (_shortened(value) for value in (found.before, found.after))
-                changes.append(Change("roster", f"{found.path}: {old} → {new}"))
+                changes.append(LedgerChange("roster", f"{found.path}: {old} → {new}"))
         for change in changes:
-            yield Change(
+            yield LedgerChange(
                 change.code, Sentence("roster version {version}: {change}", after.version, change.text)
             )
 
@@ -96,15 +96,15 @@ def _shortened(value: str | None) -> str:
     return "-" if value is None else value[:_VALUE_CHARS] + "…" * (len(value) > _VALUE_CHARS)
 
 
-def _member_changes(before: Roster, after: Roster) -> Iterator[Change]:
+def _member_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
     for name in {**before.agencies, **after.agencies}:
         if name not in before.agencies:
-            yield Change("agency", Sentence("{title} ({agency}) has joined", after.titles[name], name))
+            yield LedgerChange("agency", Sentence("{title} ({agency}) has joined", after.titles[name], name))
         elif name not in after.agencies:
-            yield Change("agency", Sentence("{title} ({agency}) has left", before.titles[name], name))
+            yield LedgerChange("agency", Sentence("{title} ({agency}) has left", before.titles[name], name))
 
 
-def _schema_changes(before: Roster, after: Roster) -> Iterator[Change]:
+def _schema_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
     """Yield the new kinds of records, and the new readers of each kind."""
     try:
         old, new = before.record_schema.kinds, after.record_schema.kinds
@@ -112,9 +112,9 @@ def _schema_changes(before: Roster, after: Roster) -> Iterator[Change]:
         return
     for name, kind in new.items():
         if name not in old:
-            yield Change("kind", Sentence("a new kind of record: {kind}", name))
+            yield LedgerChange("kind", Sentence("a new kind of record: {kind}", name))
         for role, purpose in kind.readers:
             if name not in old or (role, purpose) not in old[name].readers:
-                yield Change(
+                yield LedgerChange(
                     "reader", Sentence("{role} may now read {kind}, for {purpose}", role, name, purpose)
                 )

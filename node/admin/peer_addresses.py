@@ -9,10 +9,11 @@ from urllib.parse import urlsplit
 
 from ledger.errors import LedgerError
 from node.directory.config import Config, is_url
-from node.directory.networks import closed_network, is_allowed
+from node.directory.networks import closed_network
 from node.directory.rosters import load_rosters
 from node.service.health import open_files
 from pledger.client.http_client import HttpClient
+from pledger.client.networks import is_allowed
 
 
 def peer_addresses(config: Config) -> dict[str, list[str]]:

@@ -35,7 +35,7 @@ class TileReader:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StoredBranch:
+class PublishedBranch:
     """A branch of an era in a static tree, at the checkpoint that was read. Nothing of it is verified."""
 
     source: Source
@@ -53,7 +53,7 @@ class StoredBranch:
         """Return a file of this branch, or None."""
         return read_file(self.source, replace(self.path, file=file))
 
-    def contains(self, other: StoredBranch) -> bool:
+    def contains(self, other: PublishedBranch) -> bool:
         """Return whether this branch equals ``other``, or provably continues it. Equal sizes cost no read."""
         old, new = other.checkpoint, self.checkpoint
         if old.size >= new.size or not old.size:
@@ -65,29 +65,29 @@ class StoredBranch:
             return False
         return True
 
-    def contradicts(self, other: StoredBranch) -> bool:
+    def contradicts(self, other: PublishedBranch) -> bool:
         """Return whether neither branch continues the other."""
         return not self.contains(other) and not other.contains(self)
 
 
-def read_branch(source: Source, origin: Origin, name: str = "") -> StoredBranch | None:
+def read_branch(source: Source, origin: Origin, name: str = "") -> PublishedBranch | None:
     """Return a branch of an era, by default the main branch; None if ``source`` has no checkpoint of it."""
     path = LogPath(origin.agency, origin.era, name, "checkpoint")
     note = read_file(source, path)
     if note is None:
         return None
-    return StoredBranch(
+    return PublishedBranch(
         source=source, path=path, note=note, checkpoint=parse_checkpoint(parse_note(note).text)
     )
 
 
-def read_branches(source: Source, origin: Origin) -> list[StoredBranch]:
+def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
     """Return all branches of an era that ``source`` has, the main branch first."""
     branches = (read_branch(source, origin, name) for name in ("", *branches_in(source, origin)))
     return [branch for branch in branches if branch is not None]
 
 
-def two_histories(one: StoredBranch, other: StoredBranch) -> VerificationError:
+def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:
     """Return the error for two branches that contradict each other."""
     return VerificationError(
         "{origin} has two histories: one of {size} entries with root {root}, and one of {other_size} with "

@@ -34,7 +34,7 @@ from ledger.verify.ledger import audit
 from ledger.verify.log import LogVerifier
 from pledger.base.files import make_folder, read_file, replace_file
 from pledger.base.workers import verify_many
-from pledger.dossier.histories import StoredBranch, read_branch, read_branches
+from pledger.dossier.histories import PublishedBranch, read_branch, read_branches
 from pledger.dossier.sources import DirectorySource
 
 COPY, VERIFIED_FILE, ENTRIES = "copy", "verified.json", "entries"
@@ -187,7 +187,7 @@ def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> Verified
     )
 
 
-def _leaves_from(branch: StoredBranch, start: int) -> Iterator[list[bytes]]:
+def _leaves_from(branch: PublishedBranch, start: int) -> Iterator[list[bytes]]:
     """Yield the leaves from index ``start`` on, bundle by bundle."""
     for bundle in bundles_of(start, branch.checkpoint.size):
         raws = decode_bundle(branch.read(bundle) or b"", bundle.width)
