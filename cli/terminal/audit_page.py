@@ -105,7 +105,7 @@ def draw_report(
         forked={
             problem.log.split("/")[1]
             for problem in report.problems
-            if problem.code in ("log.forked", "log.rewritten")
+            if problem.code in {"log.forked", "log.rewritten"}
         },
         reasons=REASON_TEXTS,
         rows_max=ROWS_MAX,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pledger.look.style import icons, style_sheet, templates
 
-PARTS = ("family", "office", "status")
+PARTS = ("family", "office", "status", "report")
 
 
 def test_a_page_gets_the_shared_rules_and_only_its_own_part() -> None:
