@@ -184,7 +184,8 @@ def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -
             newcomers.append(ExpectedChild(name, class_name, local_id, row.cells.get("entry_type", "")))
     if problems:
         raise ListRefused(problems)
-    classes = {loose(child.class_name) for child in (*listed.values(), *newcomers)}
+    classes = {loose(step.class_name) for step in listed.values()}
+    classes |= {loose(child.class_name) for child in newcomers}
     steps = {**draft.steps, **listed}
     expected = [key for key, step in steps.items() if loose(step.class_name) in classes]
     expected += [
