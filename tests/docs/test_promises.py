@@ -17,6 +17,6 @@ def test_nothing_is_kept_that_no_test_shows() -> None:
     rows = [line.split(" | ") for line in lines if not line.endswith("| Test |")]
     assert len(rows) > 50
     for _, holds, tests in rows:
-        stands = re.match(r"\*\*(Kept|In part|Planned|Refused)\.\*\* ", holds)
+        stands = re.match(r"\*\*(Kept|In part|Refused)\.\*\* ", holds)
         assert stands, holds
-        assert named_tests(tests) or stands[1] in ("Planned", "Refused"), holds
+        assert named_tests(tests) or stands[1] == "Refused", holds
