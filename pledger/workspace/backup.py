@@ -27,6 +27,7 @@ from pledger.protocol.signed_request import ask_backup_secret
 from pledger.workspace.backup_file import PIECE_BYTES, SUFFIX, BackupWriter
 from pledger.workspace.database import AMONG, check_pages, copy_database
 from pledger.workspace.hidden import HIDDEN
+from pledger.workspace.notice import pack_notices
 from pledger.workspace.outbox import BOXES, Outbox
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
@@ -37,6 +38,7 @@ LASTING = (
     "colleagues",
     "import_memory",
     "no_marks",
+    "notices",
     "school_lists",
     "unprinted_slips",
     "opened_slips",
@@ -87,6 +89,7 @@ def make_backup(session: Session, folder: Path) -> Path:
         whole, names = (SealedStore(scratch / name, session.signer) for name in ("whole.db", "names.db"))
         copy_database(workspace.database_path, whole.path)
         _leave_out_destroyed(whole, session.record_schema)
+        pack_notices(workspace.home, whole)
         _copy_names(whole, names)
         writer = BackupWriter(stream, read_file(workspace.key_path, bytes_max=PIECE_BYTES), session.signer)
         writer.write("description", io.BytesIO(codec.dump(description)))

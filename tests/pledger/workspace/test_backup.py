@@ -3,6 +3,7 @@ nothing."""
 
 from __future__ import annotations
 
+import datetime
 import shutil
 import time
 from collections.abc import Callable
@@ -15,6 +16,7 @@ from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
 from pledger.workspace.backup_file import BackupReader
 from pledger.workspace.erasures import cases_in
 from pledger.workspace.hidden import HIDDEN
+from pledger.workspace.notice import ModelNotice
 from pledger.workspace.outbox import Outbox
 from pledger.workspace.session import Session, erasures_of
 from tests.support.agencies import Nodes
@@ -164,6 +166,21 @@ def test_an_older_backup_takes_nothing_from_a_working_workspace(clerk: Clerk, st
     before = clerk.entries(), clerk.register()
     assert clerk.ask("staff", "restore", backup)["entries"] == 0
     assert (clerk.entries(), clerk.register()) == before
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_the_text_of_a_signed_notice_outlasts_the_records(
+    clerk: Clerk, stick: Path, nodes: Nodes, is_lost: bool
+) -> None:
+    """The ledger has only its hash, and a later version of the program writes another text."""
+    notice = ModelNotice("What we record about O'Neill's ребёнок\n")
+    notice.keep(clerk.home, datetime.date(2026, 9, 1))
+    record_marks(clerk, 0)
+    backup = back_up(clerk, stick)
+    erase_fives(clerk, nodes, days_ago=GONE_AFTER_DAYS)
+    shutil.rmtree(clerk.home if is_lost else notice.path_in(clerk.home).parent)
+    assert "no longer open" in clerk.type("staff", "restore", backup).stdout
+    assert notice.path_in(clerk.home).read_bytes() == notice.text.encode()
 
 
 def test_a_new_key_takes_over_the_backup_of_a_stolen_computer(
