@@ -10,6 +10,7 @@ import datetime
 import os
 from collections.abc import Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +33,7 @@ from cli.terminal.options import (
     root_key_option,
     root_passphrase_option,
 )
-from cli.terminal.prompts import take_passphrase
+from cli.terminal.prompts import take_passphrase, unlock
 from cli.terminal.roster_text import describe_changes, last_write_text, show_ballot
 from ledger.days import day_number
 from ledger.governance.differences import differences
@@ -234,10 +235,12 @@ def sign(
             roster.version - 1,
         )
     if recovery_key_file is not None:
-        passphrase = take_passphrase(
-            passphrase_file or root_passphrase_file, f"the recovery key in {recovery_key_file}", is_root=True
+        key = unlock(
+            partial(read_recovery_key, recovery_key_file),
+            passphrase_file or root_passphrase_file,
+            f"the recovery key in {recovery_key_file}",
+            is_root=True,
         )
-        key = read_recovery_key(recovery_key_file, passphrase)
         vote = vote_with_recovery_key(roster, key, recovery_key_file, may_overrule=may_overrule)
     else:
         config = load_config(directory)

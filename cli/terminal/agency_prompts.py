@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import click
@@ -10,7 +11,7 @@ import click
 from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.options import HEX32
-from cli.terminal.prompts import check_wanted, take_passphrase
+from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from ledger.governance.events import Card
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.directory.stored_passphrase import read_stored_passphrase
@@ -33,9 +34,8 @@ registrar_option = click.option(
 def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     """Return the root key in a key file; raise `Usage` before asking if the file has no root key."""
     check_root_key_file(path)
-    return read_root_key(
-        path, take_passphrase(root_passphrase_file, say("the root key in {path}", path), is_root=True)
-    )
+    what = say("the root key in {path}", path)
+    return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
 
 
 def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
