@@ -56,7 +56,7 @@ def _parts_of(grid: Grid, school: SchoolData, dialogue: Dialogue) -> list[Grid]:
         dialogue.refuse("split", grid.about, Sentence("this table has no values there"))
     if answer and answer.strip()[0].isdecimal():
         return _cut_rows(grid, sorted(numbers_of(answer)))
-    if starts := sorted(numbers_of(answer)) or _side_by_side(grid, school, known):
+    if starts := sorted(numbers_of(answer)) or _side_by_side(grid, known):
         return _cut_columns(grid, starts)
     rest, rows = grid, list[int]()
     while len(rows) < _TABLES_MAX and (start := LineFinder(rest, school, Dialogue({})).next_table()):
@@ -65,7 +65,7 @@ def _parts_of(grid: Grid, school: SchoolData, dialogue: Dialogue) -> list[Grid]:
     return _cut_rows(grid, rows)
 
 
-def _side_by_side(grid: Grid, school: SchoolData, known: Sequence[tuple[int, int]]) -> list[int]:
+def _side_by_side(grid: Grid, known: Sequence[tuple[int, int]]) -> list[int]:
     """Return the columns where further tables begin: the header for names, or other pupils, come again."""
     names = list[int]()
     for row in grid.rows[:_TOP_ROWS]:

@@ -26,7 +26,7 @@ from ledger.records.erasure import SlipEvent
 from ledger.sentence import Sentence
 from pledger.workspace.feed_lists import CaseDecisions, FeedLists
 from pledger.workspace.no_marks import Noted
-from pledger.workspace.outbox import OutboxEntry, StoredEntry, format_stored, parse_stored
+from pledger.workspace.outbox import OutboxEntry, PackedEntry, format_stored, parse_stored
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.school_lists import Decisions
 
@@ -66,7 +66,7 @@ class _Content(MapForm, frozen=True):
     """The encrypted part of a file."""
 
     made_ms: Natural
-    entries: Annotated[list[StoredEntry], bounded(0, ITEMS_MAX)]
+    entries: Annotated[list[PackedEntry], bounded(0, ITEMS_MAX)]
     pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
     no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
     lists: Annotated[Decisions, bounded(0, LISTED_MAX)]

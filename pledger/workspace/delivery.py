@@ -170,7 +170,7 @@ def send_waiting(
             accepted_entries.flush()
 
     try:
-        for parcel in _request_groups(waiting, target, author):
+        for parcel in _request_groups(waiting, target):
             is_whole = True
             answers = yield from submit_all([body for _, body in parcel], meanwhile)
             for (stored, body), answer in zip(parcel, answers, strict=True):
@@ -188,7 +188,7 @@ def send_waiting(
 
 
 def _request_groups(
-    waiting: Sequence[OutboxEntry], target: Target, author: EntrySigner
+    waiting: Sequence[OutboxEntry], target: Target
 ) -> Iterator[list[tuple[OutboxEntry, bytes]]]:
     """Yield the waiting entries with their encrypted bodies, in groups that each fit into one request."""
     parcel, weight = list[tuple[OutboxEntry, bytes]](), 0

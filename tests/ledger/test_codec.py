@@ -14,7 +14,7 @@ from ledger.codec import decode, encode
 from ledger.errors import Malformed
 from tests.support.damaged_bytes import accepted, extended, flipped, truncated
 
-COMPOSED, DECOMPOSED = "\u0439", "\u0438\u0306"
+DECOMPOSED = "\u0438\u0306"
 SAMPLE: dict[str, Any] = {
     "": None,
     "bytes": bytes(range(40)),
