@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import textwrap
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -232,7 +232,8 @@ class ForkedExample(Example):
         card = self._card(
             origin=NEXT_ORIGIN, number=2, prev=public_hash(self.card), log_key=key("log 2").public_key
         )
-        entry = self._public(format_governance(card), self.adopt, self.reconcile, by="root")
+        self.next_card = format_governance(card)
+        entry = self._public(self.next_card, self.adopt, self.reconcile, by="root")
         opening = make_leaf(entry, prev=self.leaves[2].hash, received_hour=hour)
         self.era = [opening, make_leaf(self.other.entry, prev=opening.hash, received_hour=hour)]
         self.era_checkpoint = signed_state(NEXT_ORIGIN, self.era, key("log 2"))
@@ -275,7 +276,7 @@ def signed_state(origin: str, leaves: Sequence[Leaf], log_key: SigningKey) -> by
 def render() -> str:
     """Return the section's text between its markers."""
     example = ForkedExample()
-    a, b, c = (leaf.hash for leaf in example.leaves)
+    a, b, _ = (leaf.hash for leaf in example.leaves)
     return "\n".join(
         [
             "### Keys\n",
@@ -286,21 +287,17 @@ def render() -> str:
             "### roster/1.note\n",
             _verbatim(example.roster_note),
             "\n### Index 0: the opening, by the root key\n",
-            *_public("card", example.card),
-            *_public("adopt", example.adopt),
-            *_entry(example.opening, example.leaves[0]),
+            *_leaf(example.leaves[0], "a", {example.card: "card", example.adopt: "adopt"}),
+            *_hex("H(00 ‖ card)", public_hash(example.card)),
+            *_hex("H(00 ‖ adopt)", public_hash(example.adopt)),
+            *_hex("entry id = H(D ‖ header)", example.opening.header.entry_id),
             "### Index 1: a grant, by the registrar\n",
             *_hex("scope opening", example.scope),
-            *_hex("commitment = H(00 ‖ scope opening)", scope_commitment(example.scope)),
-            *_public("grant", example.grant),
-            *_entry(example.granting, example.leaves[1]),
+            *_leaf(example.leaves[1], "b", {example.grant: "grant"}),
             "### Index 2: a private entry, by the clerk\n",
             *_record(example),
-            *_entry(example.private, example.leaves[2]),
+            *_leaf(example.leaves[2], "c", {}),
             "### Tree, checkpoint, tiles\n",
-            *_hex("a = leaf hash 0", a),
-            *_hex("b = leaf hash 1", b),
-            *_hex("c = leaf hash 2", c),
             *_hex("d = H(01 ‖ a ‖ b)", node_hash(a, b)),
             *_hex("root = H(01 ‖ d ‖ c)", example.root),
             "`log/school/1/checkpoint`:\n",
@@ -310,15 +307,14 @@ def render() -> str:
             "\n`log/school/1/tile/0/000.p/3` is a ‖ b ‖ c. `log/school/1/tile/entries/000.p/3` is, for the",
             "three leaves, u16 length ‖ leaf. The verdict on these six files is *verified*, with one log of",
             "size 3, entries 3, records 7, bodies held 3 and withheld 4, no problem, and certified size 0.\n",
-            "### A cosignature\n",
-            f"The same checkpoint, cosigned by the agency's own witness at {COSIGNED_AT} (one agency alone",
-            "certifies nothing):\n",
-            _verbatim(example.cosigned),
-            "\n### Card entries\n",
-            *_hex("[[header, signature, bodies]] of index 0", example.card_entries),
-            "### Receipt of entry 2\n",
+            f"The agency's own witness cosigns this checkpoint at {COSIGNED_AT} with this line:\n",
+            _verbatim(example.cosigned.removeprefix(example.checkpoint)),
+            "\n### Card entries and proofs\n",
+            "The card entries (13.4) are `[[header, signature, [card, H(00 ‖ adopt)]]]` of index 0.\n",
+            *_hex("H(card entries)", hashlib.sha256(example.card_entries).digest()),
+            "The receipt of index 2:\n",
             _verbatim(format_proof(example.receipt)),
-            "\n### Proof of the record\n",
+            "\nThe proof of its record:\n",
             _verbatim(example.record_proof),
             *_fork(example),
         ]
@@ -335,49 +331,46 @@ def _keys() -> list[str]:
 
 def _record(example: Example) -> list[str]:
     record, padding = example.record, example.bodies.padding_seed
-    lines = [
+    p, q, r, s = example.bodies.hashes
+    names = {record.hash: "record hash"}
+    names |= {hash_: f"padding hash {number}" for number, hash_ in enumerate(padding_hashes(padding, 3))}
+    return [
         *_hex("owner part", record.owner_part),
         *_hex("shown part", record.shown_part),
         *_hex("H(owner part)", hashlib.sha256(record.owner_part).digest()),
         *_hex("H(shown part)", hashlib.sha256(record.shown_part).digest()),
-        *_hex("record hash = H(00 ‖ H(owner part) ‖ H(shown part))", record.hash),
         *_hex("padding seed", padding),
-    ]
-    for number, hash_ in enumerate(padding_hashes(padding, 3)):
-        lines += _hex(f"padding hash {number}", hash_)
-    low, high, third, fourth = example.bodies.hashes
-    return [
-        *lines,
         "The record hashes in ascending order, and their tree:\n",
-        *_hex("p", low),
-        *_hex("q", high),
-        *_hex("r", third),
-        *_hex("s", fourth),
-        *_hex("x = H(01 ‖ p ‖ q)", node_hash(low, high)),
-        *_hex("y = H(01 ‖ r ‖ s)", node_hash(third, fourth)),
+        *_hex(f"p = {names[p]}", p),
+        *_hex(f"q = {names[q]}", q),
+        *_hex(f"r = {names[r]}", r),
+        *_hex(f"s = {names[s]}", s),
+        *_hex("x = H(01 ‖ p ‖ q)", node_hash(p, q)),
+        *_hex("y = H(01 ‖ r ‖ s)", node_hash(r, s)),
         *_hex("records_root = H(01 ‖ x ‖ y)", example.private.header.records_root),
     ]
 
 
 def _fork(example: ForkedExample) -> list[str]:
+    bodies = {example.reconcile: "reconcile", example.next_card: "card", example.adopt: "adopt"}
     return [
         "\n### A fork\n",
         "A copy of the node put another entry of the clerk's at index 2, which says `en` in place of `ru`:\n",
-        *_hex("leaf", example.other.raw),
-        *_hex("c' = H(00 ‖ leaf)", example.other.hash),
+        *_leaf(example.other, "c'", {}),
         "Its log key signed this state too, with the root H(01 ‖ d ‖ c'):\n",
         _verbatim(example.other_checkpoint),
         "\nThe branch lies in `log/school/1/branch/<c' in hex>/`: this `checkpoint`, and the bundle of",
-        "leaves 0, 1 and this one. Both checkpoints convict the log key, as `log/school/1/evidence/0`:\n",
-        *_hex('[1, "size", note, note]', example.evidence),
+        "leaves 0, 1 and this one. Both checkpoints convict the log key, as `log/school/1/evidence/0`:",
+        '`[1, "size", first checkpoint, this checkpoint]`.\n',
+        *_hex("H(evidence)", hashlib.sha256(example.evidence).digest()),
         "With these three files more the verdict is *incomplete*: `log.forked` of `example/school/1`.\n",
         "### Era 2 closes the branch\n",
         "The root key keeps the first history, closes the other, and carries its entry:",
         '`moved` is `[1, H(00 ‖ entry id)]`, `rejected` is `[0, H("")]`.\n',
-        *_hex("reconcile", example.reconcile),
         "Card 2 has the origin `example/school/2` and the log key of the seed `log 2`; the adopt stays.\n",
-        *_hex("leaf 0, the opening, by the root key", example.era[0].raw),
-        *_hex("leaf 1, the entry that was moved", example.era[1].raw),
+        *_leaf(example.era[0], "e", bodies),
+        "The second leaf has prev e, the opening's hour, and the header and signature of c'.\n",
+        *_hex("Its leaf hash", example.era[1].hash),
         "`log/school/2/checkpoint`:\n",
         _verbatim(example.era_checkpoint),
         "\nWith this file and the bundle of both leaves the verdict is *verified*, with two logs, of size 3",
@@ -385,18 +378,20 @@ def _fork(example: ForkedExample) -> list[str]:
     ]
 
 
-def _public(name: str, body: bytes) -> list[str]:
-    return [*_hex(name, body), *_hex(f"H(00 ‖ {name})", public_hash(body))]
+def _leaf(leaf: Leaf, hash_name: str, body_names: Mapping[bytes, str]) -> list[str]:
+    """Return the lines that show a leaf's bytes item by item, and its hash."""
+    entry = leaf.entry
+    items = [("header", entry.header.raw), ("signature", entry.signature)]
+    items += [(body_names[body], body) for body in entry.bodies]
+    lines, rest = [f"leaf ({len(leaf.raw)} bytes):\n"], leaf.raw
+    for name, item in items:
+        before, rest = rest.split(item, 1)
+        lines += _labelled("", before) + _labelled(name, item)
+    return [*lines, *_labelled("", rest), "", *_hex(f"{hash_name} = H(00 ‖ leaf)", leaf.hash)]
 
 
-def _entry(entry: Entry, leaf: Leaf) -> list[str]:
-    return [
-        *_hex("header", entry.header.raw),
-        *_hex("signature over D ‖ header", entry.signature),
-        *_hex("entry id = H(D ‖ header)", entry.header.entry_id),
-        *_hex("leaf", leaf.raw),
-        *_hex("leaf hash = H(00 ‖ leaf)", leaf.hash),
-    ]
+def _labelled(name: str, data: bytes) -> list[str]:
+    return textwrap.wrap(data.hex(), WIDTH + 15, initial_indent=f"    {name:11}", subsequent_indent=" " * 15)
 
 
 def _hex(name: str, data: bytes) -> Iterable[str]:
