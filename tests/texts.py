@@ -1,8 +1,8 @@
 """``make texts``: the catalogue brought up to date with what the code says, and compiled.
 
 Translators edit ``pledger/locale/ru/LC_MESSAGES/pledger.po`` with any tool for gettext; the program reads the
-``.mo`` beside it, the family's page ``node/web/words.json``. The same texts give ``docs/KINDS.md``.
-``tests/pledger/test_texts.py`` fails on what this would change.
+``.mo`` beside it, the family's page ``node/web/words.json``. The references in ``docs`` are written
+too (``tests/docs/generated.py``). A fast test fails on what this would change.
 
 A sentence without Russian is shown in English. With ``--release``, as ``make dist`` has it, that is an error.
 """
@@ -36,7 +36,7 @@ from ledger.sentence import placeholders
 from node.web.page import SCRIPTS, SENTENCE, said_by
 from pledger.i18n import WORDS
 from pledger.spoken import texts
-from tests.docs import kinds_page
+from tests.docs import generated
 from tests.support.source_texts import ROOT, trees, walk
 
 PO = ROOT / "pledger/locale/ru/LC_MESSAGES/pledger.po"
@@ -288,12 +288,13 @@ def compiled(catalog: Catalog) -> bytes:
 
 
 def main() -> None:
-    """Write all four, and say what still needs its Russian."""
+    """Write all files, and say what still needs its Russian."""
     catalog = updated(read())
     PO.write_bytes(written(catalog))
     MO.write_bytes(compiled(read()))
     PAGE_WORDS.write_bytes(page_words(read()))
-    kinds_page.PAGE.write_text(kinds_page.page(), encoding="utf-8")
+    for path, text in generated.documents().items():
+        path.write_text(text, encoding="utf-8")
     lacking = [
         one.id for one in catalog if one.id and not all(one.string if one.pluralizable else [one.string])
     ]

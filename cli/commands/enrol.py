@@ -89,6 +89,9 @@ def enrol_command(
     The family must get a notice first. In a terminal the command shows what it will sign, and asks whether
     they have got it. A script names --notice and --shown-on. Name and local id stay on this computer. For a
     whole class use pledger import.
+
+    A local id belongs to one child for ever. A pupil who has left and comes back gets a new portfolio, and
+    the family needs a new slip.
     """
     if not offline:
         await_own_node(session.workspace)

@@ -84,6 +84,9 @@ def import_command(
     alone, so a file may be imported twice. Without a terminal, answers come from --set or --reading, and
     --yes must be given.
 
+    FILE is XLSX, XLS, ODS, CSV or a saved web page. Of marks only the final marks are taken, and nothing that
+    is hidden or struck out. The exit code is 3 if the file has nothing to record.
+
     --set corrects any part of the reading. For the file: kind=enrolment, term=q1, or any other field. For a
     sheet: header=4-5, first=6, last=30, names=B,C, marks=D-F, turned=yes, split=12, hidden=yes, table=-. For
     a column, a row or a word: column:C=class, term:D=q2, line:12=-, pupil:12=7a-01, value:2+=2. Write 2!

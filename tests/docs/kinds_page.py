@@ -1,4 +1,4 @@
-"""Writes docs/KINDS.md: the kinds of record, their fields and the rules, in Russian and English."""
+"""Makes the reference of the kinds of record, their fields and the rules."""
 
 from __future__ import annotations
 
@@ -8,24 +8,14 @@ from ledger.records.record_types import Kind, RecordSchema, default_schema_json,
 from ledger.records.schema import Schema, expected
 from ledger.records.vocabulary import WITHDRAWAL_REASONS, Pairs
 from ledger.rules import RULES
-from pledger import i18n
 from pledger.i18n import Language, in_language
 from pledger.spoken import texts
-from tests.support.source_texts import ROOT
 
-PAGE = ROOT / "docs" / "KINDS.md"
 RECORD_SCHEMA = parse_record_schema(default_schema_json())
-HEAD = """# Kinds of record, fields and rules / Виды записей, поля и правила
-
-[По-русски](#по-русски) · [In English](#in-english). `make texts` writes this page from the list of kinds, the
-table of rules and `pledger/spoken.toml`. / Эту страницу составляет `make texts`.
-
-These are the kinds for Russia. [OPERATOR.md](OPERATOR.md#found-the-ledger) says how the kinds for England
-differ. / Здесь описаны виды записей для России.
-"""
 SAID: dict[Language, dict[str, str]] = {
     "ru": {
-        "title": "По-русски",
+        "title": "Виды записей, поля и правила",
+        "country": "Здесь описаны виды записей для России. Виды вашего реестра покажет `pledger kinds`.",
         "kinds": "Виды записей",
         "never": "Никакая запись и никем не используется для этих целей, кто бы ни подписал другой список",
         "basis": "Основание",
@@ -40,7 +30,8 @@ SAID: dict[Language, dict[str, str]] = {
         "rule": "| Код | Что значит | Чья ошибка | Что делать |",
     },
     "en": {
-        "title": "In English",
+        "title": "Kinds of record, fields and rules",
+        "country": "These are the kinds for Russia. `pledger kinds` lists those of your ledger.",
         "kinds": "Kinds of record",
         "never": "No record is ever used by anybody for these purposes, whoever signs another list",
         "basis": "Rests on",
@@ -57,26 +48,27 @@ SAID: dict[Language, dict[str, str]] = {
 }
 
 
-def page() -> str:
-    """Return the page."""
-    return "\n".join([HEAD, *(line for language in i18n.LANGUAGES for line in _half(language))])
-
-
-def _half(language: Language) -> Iterator[str]:
+def page(language: Language) -> Iterator[str]:
+    """Yield the paragraphs of the page."""
     said = SAID[language]
     never = ", ".join(in_language(text, language) for text in texts()["forbidden"].values())
-    yield from (f"## {said['title']}", "", f"### {said['kinds']}", "", f"{said['never']}: {never}.", "")
+    yield from (f"# {said['title']}", said["country"], f"## {said['kinds']}", f"{said['never']}: {never}.")
     for kind in RECORD_SCHEMA.kinds.values():
-        title = in_language(texts()["title"][kind.name], language)
-        terms = "; ".join(_terms(kind, language))
-        yield f"- **{title}** (`{kind.name}`). {kind.explanation[language]} {terms}."
-    yield from ("", f"### {said['fields']}", "", said["field"], "|---|---|---|", *_fields(language))
-    yield from ("", f"### {said['rules']}", "", said["rule"], "|---|---|---|---|")
+        yield f"### {in_language(texts()['title'][kind.name], language)}"
+        yield f"`{kind.name}`. {kind.explanation[language]}"
+        yield "\n".join(f"- {term}" for term in _terms(kind, language))
+    yield f"## {said['fields']}"
+    yield "\n".join([said["field"], "|---|---|---|", *_fields(language)])
+    yield f"## {said['rules']}"
+    yield "\n".join([said["rule"], "|---|---|---|---|", *_rules(language)])
+
+
+def _rules(language: Language) -> Iterator[str]:
+    """Yield a row for each rule, and for each other code with which a node answers."""
     rows = [(name, RULES[name].fault, *row) for name, row in texts()["rule"].items()]
     for name, fault, meaning, remedy in [*rows, *((name, *row) for name, row in texts()["code"].items())]:
         cells = [in_language(text, language) for text in (meaning, texts()["fault"][fault], remedy)]
         yield f"| `{name}` | {' | '.join(cells)} |"
-    yield ""
 
 
 def _terms(kind: Kind, language: Language) -> Iterator[str]:

@@ -12,20 +12,14 @@ from pathlib import Path
 import pytest
 from jsonschema import Draft202012Validator
 
-from node.api import operations
 from node.api.openapi import Operation
 from pledger.protocol.messages import Request
+from tests.docs.api_pages import OPERATIONS
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.operator_commands import accept
 from tests.support.virtual_network import net_of
 
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
-DESCRIBED = [
-    found
-    for value in vars(operations).values()
-    for found in (value if isinstance(value, tuple) else [value])
-    if isinstance(found, Operation)
-]
 
 
 def test_a_node_serves_exactly_the_described_routes(tmp_path: Path) -> None:
@@ -33,12 +27,12 @@ def test_a_node_serves_exactly_the_described_routes(tmp_path: Path) -> None:
         answer = net.run(net.start("district").service.answer(Request(method="GET", path="/v1/openapi.json")))
     paths = json.loads(answer.body)["paths"]
     served = {(method.upper(), path) for path, methods in paths.items() for method in methods}
-    assert served == {(operation.method, operation.path) for operation in DESCRIBED}
+    assert served == {(operation.method, operation.path) for operation in OPERATIONS}
     names = [operation["operationId"] for methods in paths.values() for operation in methods.values()]
-    assert len(set(names)) == len(names) == len(DESCRIBED)
+    assert len(set(names)) == len(names) == len(OPERATIONS)
 
 
-@pytest.mark.parametrize("operation", DESCRIBED, ids=lambda operation: operation.path)
+@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda operation: operation.path)
 def test_the_examples_lead_to_their_route(operation: Operation) -> None:
     examples = {item.name: item.example for item in operation.parameters if item.place == "path"}
     match = operation.pattern.fullmatch(operation.path.format(**examples))

@@ -1,7 +1,4 @@
-"""On Windows staff's commands do what they do here; `tests.support.windows` says what is tried of it.
-
-All of `docs/STAFF_COMMANDS.md` is walked there too, by `tests/docs/test_staff_commands.py`.
-"""
+"""On Windows staff's commands do what they do here; `tests.support.windows` says what is tried of it."""
 
 from __future__ import annotations
 

@@ -1,0 +1,78 @@
+"""A clerk goes from command to command by the ids, places and advice that the commands print."""
+
+from __future__ import annotations
+
+import datetime
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.support.agencies import Nodes
+from tests.support.new_users import LAST_DAY, NewUser
+
+pytestmark = pytest.mark.slow
+
+AWARD = ("append", "contest_award", "--pupil", "p1", "result=Gold", "date=2026-09-21")
+
+
+@pytest.fixture
+def clerk(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> NewUser:
+    """Return the founder of a ledger, who has enrolled the pupil p1."""
+    monkeypatch.chdir(tmp_path)
+    user = NewUser(tmp_path / "home")
+    user.init("--school", "school-7")
+    user.serve(nodes)
+    user.run("enrol", "p1", "Ada Byron", "--class", "10A", "--notice", "model", "--shown-on", "2026-09-01")
+    return user
+
+
+def advised(printed: str, start: str) -> list[str]:
+    """Return the words of the command that an output proposes."""
+    [line] = re.findall(f"pledger ({start}.*)", printed)
+    return shlex.split(line)
+
+
+def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser) -> None:
+    kept = clerk.say(*AWARD, "title=Chess Open", "--offline")
+    assert "1 signed and kept in the outbox" in kept
+    assert "1 waiting: pledger outbox send" in clerk.say("outbox", "list")
+    sent = clerk.say(*advised(kept, "outbox send"))
+    [(entry, index, record)] = re.findall(r"1 recorded: entry (\w+) at index (\d+), record (\w+)", sent)
+    assert "nothing waits" in clerk.say("outbox", "send")
+    shown = clerk.say("show", entry)
+    assert f"valid: index {index} of" in shown and "title=Chess Open" in shown
+    verdict = clerk.say(*advised(clerk.say("prove", record, "-o", "award.json"), "verify"))
+    assert "VERIFIED: award.json" in verdict and "Chess Open" in verdict and "Byron" not in verdict
+    assert f"{int(index) + 1} entries, the last 2" in clerk.say("log", "--last", "2")
+
+
+def test_a_list_is_refused_whole_then_recorded_once_and_corrected(clerk: NewUser) -> None:
+    marks = "local_id,School year,Term,Scale,History,French\np1,2026/27,Autumn,gcse,7,{}\n"
+    Path("marks.csv").write_text(marks.format(11))
+    assert "nothing from it was recorded" in clerk.say("import", "marks.csv", "--yes", code=4)
+    Path("marks.csv").write_text(marks.format(5))
+    assert "2 recorded" in clerk.say("import", "marks.csv", "--yes")
+    again = clerk.say("import", "marks.csv", "--yes")
+    assert "2 already recorded, left alone" in again
+    record = re.findall(r"\b[0-9a-f]{16}\b", again)[-1]
+    assert "1 recorded" in clerk.say("correct", record[:6], "value=4", answers=["y"])
+
+
+def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser) -> None:
+    tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(1)
+    invitation = clerk.ask("invite")["invitation"]
+    lost = clerk.ask("staff", "lost", "--since", tomorrow)
+    assert lost["written_since"] == 0
+    revoke = advised(lost["steps"][0]["type"].replace("DIR", str(clerk.directory)), "staff revoke")
+    assert f"its entries from {lost['suspect_from']} on are marked suspect" in clerk.say(*revoke)
+    assert "author.revoked: Make a new key" in clerk.say(*AWARD, "title=Chess Open", code=4)
+
+    archive = Path(clerk.ask("staff", "lost", "--set-aside")["set_aside"])
+    assert (archive / "staff.key").exists()
+    code = clerk.ask("join", invitation, "--school", "school-7")["check_code"]
+    admitted = clerk.say("admit", code, "--role", "clerk", "--until", LAST_DAY, answers=["y"])
+    assert f"{code} is admitted: clerk of school-7" in admitted
+    keys = re.findall(r"\b[0-9a-f]{64}\b", clerk.say("staff", "list"))
+    assert lost["key"] in keys and len(set(keys)) == 2
