@@ -23,6 +23,7 @@ from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.invitation import Invitation, parse_invitation
+from pledger.protocol.messages import Unreachable
 
 LABELS = {
     "alarm": Sentence("ALARM: {text}"),
@@ -98,13 +99,24 @@ def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network]
 @contextmanager
 def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
     """Yield a node's files. The user has chosen the invitation's address, and agencies all the others."""
+    closed: list[str] = []
 
     def is_open(address: str) -> bool:
-        """Return whether the monitor may connect to an IP address."""
-        return url == invitation.url or is_allowed(address, invitation.url, networks)
+        """Return whether the monitor may connect to an IP address, and remember the others."""
+        if url == invitation.url or is_allowed(address, invitation.url, networks):
+            return True
+        closed.append(address)
+        return False
 
-    with HttpClient(url, is_allowed=is_open) as client:
-        yield HttpSource(client)
+    try:
+        with HttpClient(url, is_allowed=is_open) as client:
+            yield HttpSource(client)
+    except Unreachable:
+        if not closed:
+            raise
+        raise Unreachable(
+            Sentence("{address} is in a private network: allow it with --network", closed[0])
+        ) from None
 
 
 def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:

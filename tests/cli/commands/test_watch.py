@@ -28,7 +28,10 @@ def test_a_card_leads_the_monitor_into_no_private_network(tmp_path: Path) -> Non
         found = ask("watch", tmp_path / "watched", invitation, "--silent-days", 100_000, code=3)
         server.shutdown()
     [observation] = found["observations"]
-    assert found["entries"] == 3 and "10.0.0.7 is in a private network" in observation["text"]
+    assert (
+        found["entries"] == 3
+        and "10.0.0.7 is in a private network: allow it with --network" in observation["text"]
+    )
     assert (
         ask("verify", tmp_path / "watched/copy", "--ledger", world.ledger_id.hex())["verdict"] == "verified"
     )
