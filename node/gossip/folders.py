@@ -207,7 +207,7 @@ class FolderPulls:
         except StoreError:
             raise
         except LedgerError as error:
-            self._replicas.set_pull_error(origin, f"from a folder: {error}")
+            self._replicas.note_pull_error(origin, "a folder", error)
             _log_fault(str(origin), str(error))
 
 

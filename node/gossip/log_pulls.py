@@ -138,7 +138,7 @@ class LogPulls:
         except Unreachable:
             raise
         except LedgerError as error:
-            self._replicas.set_pull_error(origin, f"from {agency}: {error}")
+            self._replicas.note_pull_error(origin, agency, error)
             raise
         finally:
             if (
@@ -172,7 +172,7 @@ class LogPulls:
         try:
             if self._is_only_certified(agency, origin, state):
                 await self._pull_cosigned(agency, origin)
-                self._replicas.set_pull_error(origin, None)
+                self._replicas.clear_pull_error(origin)
                 return 0
             pulled = await self._client.drive(agency, lambda: pull(state, held_bytes, bundles_max))
             if pulled is None:

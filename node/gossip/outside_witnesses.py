@@ -1,27 +1,28 @@
 """Asks witnesses from outside the ledger to cosign the own log (C2SP tlog-witness).
 
 Nothing waits for them, and their cosignatures never count for the quorum: they are shown in a file of their
-own, for auditors who trust these witnesses. Nothing is stored either. After a restart the witnesses say which
-size they have seen, and cosign again. A witness that has seen another history refuses for ever.
+own, for auditors who trust these witnesses. After a restart the witnesses say which size they have seen, and
+cosign again. A witness that has seen another history refuses for ever, and the node's status says so.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ledger.errors import LedgerError, MissingData, VerificationError
-from ledger.origin import Origin, parse_origin
 from ledger.tlog.checkpoint import Checkpoint
 from ledger.tlog.merkle import prove_consistency
-from ledger.tlog.note import format_line, parse_note
+from ledger.tlog.note import NoteVerifier, SignatureLine, format_line, format_vkey, parse_note
 from ledger.tlog.policy import Policy, has_quorum
 from node.gossip.cosigning import TURNS_MAX, OtherSizeAnswer, RetryAnswer, format_add_checkpoint, read_answer
 from node.gossip.pull_schedule import loop_time
+from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good, with_lines
 from node.replicas.published import PublishedFiles
-from node.store.logs import LogStore
+from node.store.stores import Stores
+from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import Request
@@ -33,6 +34,10 @@ ANSWER_S = 10.0
 PAUSE_MAX_S = 300.0
 """Longest pause for a witness that fails. The pause doubles with each failure."""
 ANSWER_BYTES_MAX = 64 * 1024
+_UNKNOWN_LOG = (403, 404)
+"""The statuses by which a witness says that it knows no such key, or no such log."""
+_OTHER_HISTORY = (409, 422)
+"""The statuses for a later or contradicting checkpoint at the witness, and for a proof that fails."""
 
 
 @dataclass(slots=True)
@@ -46,43 +51,45 @@ class _Witness:
     """The cosignature on ``cosigned``."""
     pause_s: float = 0.0
     due: float = 0.0
-    failure: jsonlog.LastingFault = field(default_factory=lambda: jsonlog.LastingFault("witness.outside"))
+    failure: LedgerError | None = None
+    logged: jsonlog.LastingFault = field(default_factory=lambda: jsonlog.LastingFault("witness.outside"))
 
 
 class OutsideWitnesses:
-    """Gathers the cosignatures of the witnesses in a policy, and publishes them."""
+    """Gathers the cosignatures of the witnesses in a policy, and stores them."""
 
     def __init__(
         self,
         policy: Policy,
-        own_origin: Callable[[], Origin],
+        stores: Stores,
+        own: OwnLog,
         published: PublishedFiles,
-        leaves: LogStore,
+        witnessing: Witnessing,
         env: Environment,
     ) -> None:
-        """Prepare the loop. ``own_origin`` returns the own log's name, which changes with each era."""
         self._policy = policy
-        self._own_origin = own_origin
+        self._stores = stores
+        self._own = own
         self._published = published
-        self._leaves = leaves
+        self._witnessing = witnessing
         self._env = env
         self._witnesses: dict[tuple[str, str], _Witness] = {}
         """By origin and name of the witness."""
-        self._with_quorum: set[str] = set()
-        """The origins whose published note has the policy's quorum."""
 
     async def run(self) -> None:
         """Ask the witnesses until the task is cancelled."""
+        failure = jsonlog.LastingFault("witness.outside")
         while True:
-            await self.run_once()
+            try:
+                await self.run_once()
+                failure.note(None)
+            except LedgerError as error:  # a full disk: tried again
+                failure.note(error)
             await asyncio.sleep(ROUND_S)
 
     async def run_once(self) -> None:
-        """Ask each witness that is due about the published checkpoint, and publish the cosignatures.
-
-        A note with the policy's quorum is replaced only by another such note.
-        """
-        shown = await self._env.run_in_db_thread(lambda: self._published.checkpoint(self._own_origin()))
+        """Ask each witness that is due about the published checkpoint, and store the cosignatures."""
+        shown = await self._env.run_in_db_thread(lambda: self._published.checkpoint(self._own.origin))
         if shown is None:
             return
         note, checkpoint = shown
@@ -96,38 +103,44 @@ class OutsideWitnesses:
             if witness.cosigned != checkpoint and witness.due <= loop_time()
         ]
         await asyncio.gather(*(self._ask(name, witnesses[name], note, checkpoint) for name in due))
-        lines = [witness.line for witness in witnesses.values() if witness.cosigned == checkpoint]
-        if not (due and lines):
-            return
-        cosigned = with_lines(note, lines)
-        if has_quorum(self._policy, parse_note(cosigned)):
-            self._with_quorum.add(checkpoint.origin)
-        elif checkpoint.origin in self._with_quorum:
-            return
-        await self._env.run_in_db_thread(
-            self._published.publish_witnessed, parse_origin(checkpoint.origin), cosigned
+        self._witnessing.note_outside_failures(
+            {name: witness.failure.args[0] for name, witness in witnesses.items() if witness.failure}
         )
+        if lines := [witness.line for witness in witnesses.values() if witness.cosigned == checkpoint]:
+            await self._env.run_in_db_thread(self._store, with_lines(note, lines), checkpoint)
+
+    def _store(self, cosigned: bytes, checkpoint: Checkpoint) -> None:
+        """Store a cosigned checkpoint. A note with the policy's quorum is replaced only by another such
+        note."""
+        held = self._stores.leaves.witnessed_checkpoint(checkpoint.origin)
+        if held == cosigned:
+            return
+        if has_quorum(self._policy, parse_note(cosigned)) or not (
+            held and has_quorum(self._policy, parse_note(held))
+        ):
+            with self._stores.database.transaction():
+                self._stores.leaves.put_witnessed(
+                    checkpoint.origin, cosigned, checkpoint.size, checkpoint.root
+                )
 
     async def _ask(self, name: str, witness: _Witness, note: bytes, checkpoint: Checkpoint) -> None:
-        """Ask one witness; after a failure, log the reason and let the witness pause."""
-        failure: LedgerError | None = None
+        """Ask one witness; after a failure, note the reason and let the witness pause."""
         try:
             async with asyncio.timeout(ANSWER_S):
                 witness.line = await self._fetch_cosignature(name, witness, note, checkpoint)
-            witness.cosigned, witness.old = checkpoint, checkpoint.size
+            witness.cosigned, witness.old, witness.failure = checkpoint, checkpoint.size, None
         except TimeoutError:
-            failure = MissingData("outside witness {name} does not cosign: {reason}", name, "timeout")
+            witness.failure = MissingData("it took too long")
         except LedgerError as error:
-            failure = error
-        witness.failure.note(failure)
-        witness.pause_s = 0.0 if failure is None else min(PAUSE_MAX_S, 2 * witness.pause_s or ROUND_S)
+            witness.failure = error
+        witness.logged.note(witness.failure and MissingData("{name}: {problem}", name, witness.failure))
+        witness.pause_s = 0.0 if witness.failure is None else min(PAUSE_MAX_S, 2 * witness.pause_s or ROUND_S)
         witness.due = loop_time() + witness.pause_s
 
     async def _fetch_cosignature(
         self, name: str, witness: _Witness, note: bytes, checkpoint: Checkpoint
     ) -> str:
         """Return the witness's checked line for ``note``; raise `LedgerError` if it gives none."""
-        key, reason = self._policy.witnesses[name], "it names another size each time"
         for _ in range(TURNS_MAX):
             body = await self._env.run_in_db_thread(self._body, witness.old, note, checkpoint)
             request = Request(
@@ -137,21 +150,27 @@ class OutsideWitnesses:
             match read_answer(response, witness.old):
                 case OtherSizeAnswer(size) if size <= checkpoint.size:
                     witness.old = size
-                    continue
-                case _ if response.status in (409, 422):
-                    raise VerificationError(
-                        "outside witness {name} has cosigned another history of this log", name
-                    )
-                case RetryAnswer(reason=reason):
-                    pass
                 case list(lines):
-                    for line in lines:
-                        if is_good(parse_note(note).text, line, key):
-                            return format_line(line)
-                    reason = "its answer has no good cosignature of its own"
-            break
-        raise MissingData("outside witness {name} does not cosign: {reason}", name, reason)
+                    return _good_line(lines, note, self._policy.witnesses[name])
+                case RetryAnswer(reason=reason) if response.status not in (*_UNKNOWN_LOG, *_OTHER_HISTORY):
+                    raise MissingData("it answers: {reason}", reason)
+                case _ if response.status in _UNKNOWN_LOG:
+                    raise MissingData(
+                        "it does not know this log's key {key}", format_vkey(self._own.verifier)
+                    )
+                case _:
+                    raise VerificationError("it has cosigned another history of this log")
+        raise MissingData("it names another size each time")
 
     def _body(self, old: int, note: bytes, checkpoint: Checkpoint) -> bytes:
-        proof = prove_consistency(self._leaves.reader(checkpoint.origin), old, checkpoint.size)
+        proof = prove_consistency(self._stores.leaves.reader(checkpoint.origin), old, checkpoint.size)
         return format_add_checkpoint(old, proof, note)
+
+
+def _good_line(lines: Sequence[SignatureLine], note: bytes, key: NoteVerifier) -> str:
+    """Return the first valid cosignature by ``key`` on ``note``; raise `MissingData` if there is none."""
+    text = parse_note(note).text
+    for line in lines:
+        if is_good(text, line, key):
+            return format_line(line)
+    raise MissingData("its answer has no valid cosignature by the key in the policy")

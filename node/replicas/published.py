@@ -49,7 +49,6 @@ class PublishedFiles:
         self._ledger = ledger
         self._rosters = rosters
         self._published: dict[str, tuple[bytes, Checkpoint]] = {}
-        self._witnessed: dict[Origin, bytes] = {}
         self.changes = 0
         """How often a new checkpoint was published."""
 
@@ -62,10 +61,6 @@ class PublishedFiles:
         self._published[str(origin)] = note, parse_checkpoint(parse_note(note).text)
         self.changes += 1
         return True
-
-    def publish_witnessed(self, origin: Origin, note: bytes) -> None:
-        """Show a published checkpoint with the cosignatures of outside witnesses, until the node stops."""
-        self._witnessed[origin] = note
 
     def add_roster(self, version: int, pair: tuple[bytes, bytes]) -> None:
         """Publish a new roster version. ``pair`` has the bytes and the signatures."""
@@ -104,11 +99,9 @@ class PublishedFiles:
             return self._tile(origin, path.file, checkpoint.size, path.branch)
         if path.file == "checkpoint":
             return with_lines(note, self._shown_lines(origin, checkpoint.size, path.branch))
-        if path.file == WITNESSED_FILE:
-            return None if path.branch else self._witnessed.get(origin)
         if path.file == "vkey":
             return self._vkey(origin, path.branch)
-        return self._certified_file(origin, path.file, checkpoint.size, path.branch)
+        return self._cosigned_file(origin, path.file, checkpoint.size, path.branch)
 
     def _evidence_file(self, origin: Origin, file: str) -> bytes | None:
         """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
@@ -130,10 +123,12 @@ class PublishedFiles:
         lines = {line: parse_line(line).name for line in self._store.cosignatures(str(origin), size, branch)}
         return sorted(lines, key=lambda line: _rank(names, lines[line]))[:COSIGNATURES_MAX]
 
-    def _certified_file(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
-        """Return a certified checkpoint; None until the published checkpoint has reached its size."""
+    def _cosigned_file(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
+        """Return a cosigned checkpoint; None until the published checkpoint has reached its size."""
         if file == "checkpoint.certified":
             note = self._store.certified_checkpoint(str(origin), branch)
+        elif file == WITNESSED_FILE:
+            note = self._store.witnessed_checkpoint(str(origin), branch)
         else:
             note = self._store.transition(str(origin), int(file.rpartition("/")[2]), branch)
         is_shown = note is not None and parse_checkpoint(parse_note(note).text).size <= size

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Mapping, Sequence
 
 from ledger.crypto import VerifyMany
-from ledger.errors import LedgerError, VerificationError
+from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.governance.roster import Roster
 from ledger.log.state import ChainState
@@ -37,6 +37,8 @@ class Replicas:
         self._own = own
         database, store, stored = stores.database, stores.leaves, stores.histories
         self.pull_errors: dict[str, str] = {}
+        self.later_format: frozenset[str] = frozenset()
+        """The agencies whose logs go on in a format that this version cannot read."""
         self._own_replica: Replica | None = None
         """Copy of the own log, fetched back from the others after the own log has stopped."""
         self.index = ReplicaIndex(database, store, stored, self._config.ledger)
@@ -161,8 +163,9 @@ class Replicas:
             self.index.register(replica)
             self.index.note_cut_off(self._rosters)
             self._stop_if_forked(origin)
-        self.set_pull_error(origin, None)
+        self.clear_pull_error(origin)
         if new:
+            self.later_format -= {origin.agency}
             if self.forks.evidence.unexplained(str(origin)):
                 self.forks.after_new_leaves(origin)
             self.published.publish(origin)
@@ -203,12 +206,15 @@ class Replicas:
         self._open_replicas()
         return roster
 
-    def set_pull_error(self, origin: Origin, text: str | None) -> None:
-        """Note for the status why copying a log has failed; None clears the note."""
-        if text is None:
-            self.pull_errors.pop(str(origin), None)
-        else:
-            self.pull_errors[str(origin)] = self._config.without_folders(text)
+    def note_pull_error(self, origin: Origin, source: str, error: LedgerError) -> None:
+        """Note for the status why copying a log from ``source`` has failed."""
+        self.pull_errors[str(origin)] = self._config.without_folders(f"from {source}: {error}")
+        if isinstance(error, LaterLeaf):
+            self.later_format |= {origin.agency}
+
+    def clear_pull_error(self, origin: Origin) -> None:
+        """Note that a log was copied without an error."""
+        self.pull_errors.pop(str(origin), None)
 
     def publish(self) -> bool:
         """Publish the newest checkpoint of the own log; return whether the checkpoint is new.

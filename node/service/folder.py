@@ -36,6 +36,7 @@ from node.store.sqlite import SqliteDatabase
 from node.store.wrapping_keys import newest_number
 from pledger.base.files import move_files, read_file
 from pledger.base.keyfile import ROOT, read_public_keys
+from pledger.dossier.policy_file import read_witnesses
 from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, parse_entry_file
 
 NODE_KEY_FILE = "keys/node.key"
@@ -43,6 +44,8 @@ REGISTRAR_KEY_FILE = "keys/registrar.key"
 WRAPPING_KEYS_FILE = "keys/data.key"
 ERASURES_FILE = "keys/erased.txt"
 ROOT_KEY_FILE = "keys/root.key"
+WITNESSES_FILE = "witnesses.txt"
+"""The name under which backups find the policy with the outside witnesses."""
 SIGNED_DRAFTS_FILE = "signed-drafts.txt"
 SHEET_FILE = "passphrases.txt"
 """The sheet that a new agency has to print, and then to delete."""
@@ -99,6 +102,10 @@ class Sort:
 def _check_settings(name: str, files: Files, _: Facts) -> None:
     path = files[name]
     parse_config(read_file(path, bytes_max=FILE_BYTES_MAX), path.parent, str(path))
+
+
+def _check_witnesses(name: str, files: Files, _: Facts) -> None:
+    read_witnesses(files[name])
 
 
 def _check_key_file(name: str, files: Files, _: Facts) -> None:
@@ -178,6 +185,7 @@ def _spare(pattern: str, check: Callable[[str, Files, Facts], object] | None) ->
 
 SORTS = (
     Sort(FILE_NAME, Remedy.COPY, _check_settings, "settings"),
+    Sort(WITNESSES_FILE, Remedy.COPY, _check_witnesses, "settings", is_needed=False, is_optional=True),
     # The secrets of log, witness, node, system and sealing, and the master key, under the passphrase.
     Sort(NODE_KEY_FILE, Remedy.COPY, _check_key_file, "keys"),
     Sort(REGISTRAR_KEY_FILE, Remedy.COPY, _check_key_file, "keys", is_needed=False),

@@ -42,7 +42,7 @@ Rows: TypeAlias = Sequence[Mapping[str, Any]]
 
 STEP_ROWS = 256
 """Rows in a step. So many records are checked in some 10 ms."""
-_STEP_ROWS_OF = {"body_entry": 8, "data_keys": 64, "checkpoint": 16, "certified": 16}
+_STEP_ROWS_OF = {"body_entry": 8, "data_keys": 64, "checkpoint": 16, "certified": 16, "witnessed": 16}
 """Tables whose rows take longer. An entry has up to 4,096 hashes."""
 _WITH_THE_LEAVES = {"node"}
 """Tables that are read while the leaves are checked. Their first column is no good for steps."""
@@ -78,6 +78,7 @@ class Scrub:
             "leaf": self._check_leaves,
             "checkpoint": self._check_checkpoints,
             "certified": self._check_checkpoints,
+            "witnessed": self._check_checkpoints,
             "body_entry": self._check_entries,
             "record": self._check_records,
             "summaries": self._check_summaries,

@@ -26,6 +26,7 @@ import pytest
 
 from ledger.errors import LedgerError
 from ledger.governance.roster import format_roster, parse_roster
+from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.admin.backup import back_up
 from node.admin.signed_drafts import note_draft
 from node.service import notes
@@ -35,6 +36,7 @@ from tests.support.agencies import PASSPHRASE, Agency, Nodes, wait_for
 from tests.support.clerks import Clerk, clerk_of, stopped_node
 from tests.support.damaged_bytes import flip_bit
 from tests.support.memory_folder import MEMORY
+from tests.support.memory_ledger import key
 from tests.support.operator_commands import ask, founded, grant_by_command, say, write_secret
 
 pytestmark = pytest.mark.slow
@@ -56,6 +58,7 @@ NAMED_AS = {
 FLIPPED_IN = {
     "node.toml": b"agency =",
     "agency.json": b"{",
+    "witnesses.txt": b"quorum",
     "signed-drafts.txt": b" ",
     "data/log.signed": b'"size": ',
 }
@@ -178,6 +181,8 @@ def drill(memory: Path) -> Iterator[Drill]:
     made = Drill(base, agency, clerk_of(agency, base / "clerk"), set(), [], {}, count(1))
     shutil.copy(agency.directory / "keys" / "root.key", base / "stick.key")
     (agency.directory / "agency.json").write_text('{"agency": "district"}')
+    witness = format_vkey(verifier_of("witness.example", key("notary").public_key, TYPE_COSIGNATURE))
+    (agency.directory / "witnesses.txt").write_text(f"witness notary {witness}\nquorum notary\n")
     write_secret(agency.directory / "keys" / "recovery.key", "recovery", "recovery")
     agency.change_config("notify = []", 'notify = ["true"]')
     (base / "disk").mkdir()

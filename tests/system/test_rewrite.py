@@ -1,42 +1,45 @@
-"""A node gathers the cosignatures of a C2SP witness that others wrote, and that witness catches a rewrite."""
+"""All three agencies go back to an old state together, and so remove an entry. Whoever remembers catches
+them.
+
+The outside witness is aics-witness, which others wrote.
+"""
 
 from __future__ import annotations
 
-import asyncio
 import os
 import shutil
 import socket
 import subprocess
-from collections.abc import Iterator
+import zipfile
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
-from ledger.origin import Origin
-from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
-from ledger.tlog.note import parse_note
-from ledger.tlog.policy import Policy, parse_policy
-from ledger.verify.ledger import audit
-from ledger.verify.outside import witnessed
-from node.gossip.outside_witnesses import OutsideWitnesses
-from pledger.client.http_exchange import exchange, open_session
-from pledger.protocol.messages import Request, Response
-from tests.support.agencies import Nodes, found_agencies, free_ports, wait_for
-from tests.support.forked_logs import MemoryBranch, cut, forked
-from tests.support.memory_ledger import Log, MemorySource
-from tests.support.merkle_trees import MemoryTree
-from tests.support.operator_commands import ask
+from ledger.tlog.note import format_vkey, parse_note, verifier_of
+from ledger.tlog.policy import has_quorum
+from pledger.dossier.policy_file import read_witnesses
+from tests.support.agencies import (
+    Agency,
+    Nodes,
+    ServedNode,
+    found_agencies,
+    free_ports,
+    is_certified,
+    wait_for,
+)
+from tests.support.operator_commands import accept, ask, say
 from tests.support.source_texts import ROOT
-from tests.support.witness_nodes import FakeEnvironment
 
 pytestmark = pytest.mark.slow
 
 
 @contextmanager
-def witness_for(vkey: str, folder: Path) -> Iterator[str]:
-    """Run aics-witness for the log of ``vkey``; yield a policy that demands its cosignature on that log."""
+def witness_for(agency: Agency, vkey: str, folder: Path) -> Iterator[Path]:
+    """Run aics-witness for the log of ``vkey``, and name it in the agency's settings; yield the policy."""
     folders = [str(ROOT / ".venv-witness" / "bin"), os.environ["PATH"]]
     program = shutil.which("aics-witness", path=os.pathsep.join(folders))
     if program is None:
@@ -45,10 +48,13 @@ def witness_for(vkey: str, folder: Path) -> Iterator[str]:
     config, [port] = ("--config", str(folder / "witness.json")), free_ports(1)
     key = subprocess.check_output([program, "init", *config, "--name", "witness.example/w1"], text=True)
     subprocess.check_output([program, "add-log", *config, "--origin", vkey.partition("+")[0], "--vkey", vkey])
+    policy = agency.directory / "witnesses.txt"
+    policy.write_text(f"log {vkey}\nwitness notary {key.strip()} http://127.0.0.1:{port}\nquorum notary\n")
+    agency.change_config('witnesses = ""', 'witnesses = "witnesses.txt"')
     with subprocess.Popen([program, "serve", *config, "--listen", f"127.0.0.1:{port}"]) as process:
         try:
             wait_for(lambda: is_listening(port), "the witness")
-            yield f"log {vkey}\nwitness w1 {key.strip()} http://127.0.0.1:{port}\nquorum w1\n"
+            yield policy
         finally:
             process.terminate()
 
@@ -58,60 +64,132 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-class RealNetwork(FakeEnvironment):
-    async def exchange(self, url: str, request: Request) -> Response:
-        async with open_session(30) as session:
-            return await exchange(session, url, request)
+def verified(agency: Agency, place: object, *options: object) -> dict[str, Any]:
+    return ask("verify", place, "--ledger", agency.world.ledger_id.hex(), *options, code=None)
 
 
-class ShownLog:
-    """A log in memory, in place of a node's published files and leaves."""
-
-    def __init__(self, log: Log) -> None:
-        self.log, self.files = log, log.world.tree() | log.files()
-
-    def checkpoint(self, origin: Origin) -> tuple[bytes, Checkpoint]:
-        return self.log.checkpoint(), parse_checkpoint(parse_note(self.log.checkpoint()).text)
-
-    def reader(self, origin: str) -> MemoryTree:
-        return MemoryBranch(self.log).reader
-
-    def publish_witnessed(self, origin: Origin, note: bytes) -> None:
-        self.files[f"{origin.path}/checkpoint.witnessed"] = note
+def problems(report: Mapping[str, Any]) -> set[tuple[str, str]]:
+    return {(problem["code"], problem["log"]) for problem in report["problems"]}
 
 
-def problems_after_asking(log: Log, policy: Policy) -> list[str]:
-    """Let a freshly started node of ``log`` ask the witness; return the rules that an auditor then names."""
-    shown: Any = ShownLog(log)
-    asyncio.run(
-        OutsideWitnesses(policy, lambda: log.origin, shown, shown, RealNetwork(cast(Any, None))).run_once()
-    )
-    report = witnessed(audit(MemorySource(shown.files), log.world.ledger_id), policy)
-    return [problem.code for problem in report.problems]
+def is_exported(agency: Agency, dossier: Path, policy: Path) -> bool:
+    """Export a dossier, and return whether the witness has cosigned it to its end."""
+    say("export", "--from", agency.url, "-o", dossier)
+    return not problems(verified(agency, dossier, "--witnesses", policy))
 
 
-def test_the_witness_alone_catches_a_rewrite_by_all_agencies(tmp_path: Path) -> None:
-    true, rewritten = forked([2, 3], shared=1)
-    with witness_for(true.files()["log/district/1/vkey"].decode().strip(), tmp_path) as text:
-        policy = parse_policy(text)
-        for log in (cut(true, 3), true, true):
-            assert problems_after_asking(log, policy) == []
-        for size in (4, 5, 6):
-            assert problems_after_asking(cut(rewritten, size), policy) == ["log.unwitnessed"]
+def refusal(agency: Agency) -> str:
+    """Return what the doctor says of the outside witness; nothing while the witness cosigns."""
+    findings = ask("node", "doctor", "--url", agency.url, code=None)["findings"]
+    return "".join(finding["text"] for finding in findings if finding["state"] == "outside_witness")
 
 
-def test_a_node_publishes_the_cosignature_and_does_not_count_it(tmp_path: Path, nodes: Nodes) -> None:
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    node = agency.node()
-    vkey = node.replicas.published.read("log/district/1/vkey") or b""
-    url, ledger_id = node.config.url, node.rosters.ledger_id.hex()
-    node.close()
-    with witness_for(vkey.decode().strip(), tmp_path) as text:
-        policy, settings = agency.directory / "witnesses.txt", agency.directory / "node.toml"
-        policy.write_text(text)
-        kept = settings.read_text().replace('witnesses = ""', "")
-        settings.write_text(f'witnesses = "witnesses.txt"\n{kept}')
-        nodes.start(agency)
-        words = ("verify", url, "--ledger", ledger_id, "--witnesses", policy)
-        wait_for(lambda: ask(*words, code=None)["verdict"] == "verified", "the cosignature")
-        assert [log["certified_size"] for log in ask(*words, code=None)["logs"]] == [0]
+def settle(running: list[ServedNode], size: int = 2) -> None:
+    """Wait until all nodes show the same certified logs, and the first has at least ``size`` entries."""
+
+    def is_settled() -> bool:
+        statuses = [node.status() for node in running]
+        heads = {frozenset((log["origin"], log["root"]) for log in status["logs"]) for status in statuses}
+        is_ready = all(status["is_sequencing"] and is_certified(status) for status in statuses)
+        return is_ready and len(heads) == 1 and statuses[0]["size"] >= size
+
+    wait_for(is_settled, "the nodes to agree")
+
+
+@dataclass
+class Rewrite:
+    """The district after the rewrite, and the folder with what outsiders have kept from before."""
+
+    district: Agency
+    kept: Path
+    policy: Path
+
+
+@pytest.fixture(scope="module")
+def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
+    base, nodes = tmp_path_factory.mktemp("rewrite"), Nodes()
+    agencies = found_agencies(base, ("district", "sport", "centre")).values()
+    district = next(iter(agencies))
+
+    @contextmanager
+    def running_with(*clerks: str) -> Iterator[None]:
+        """Run all nodes, after the district has given rights to these clerks."""
+        try:
+            running = [nodes.serve(agency) for agency in agencies]
+            settle(running)
+            size = running[0].status()["size"]
+            accept(district, *map(district.grant, clerks))
+            settle(running, size + len(clerks))
+            yield
+        finally:
+            nodes.end()
+
+    with witness_for(district, format_vkey(district.verifier), base) as policy:
+        with running_with("clerk"):
+            pass
+        for agency in agencies:
+            shutil.copytree(agency.directory / "data", base / f"{agency.name}.old")
+        with running_with("removed later"):
+            wait_for(lambda: is_exported(district, base / "yesterday.zip", policy), "the witness")
+            say("export", "--from", district.url, "-o", base / "newspaper")
+            say("watch", base / "watched", district.invitation, "--silent-days", 100_000)
+        for agency in agencies:
+            shutil.rmtree(agency.directory / "data")
+            shutil.move(base / f"{agency.name}.old", agency.directory / "data")
+        with running_with("other", "another"):
+            yield Rewrite(district, base, policy)
+
+
+def test_the_new_history_is_certified_and_verifies_by_itself(rewrite: Rewrite) -> None:
+    district = rewrite.district
+    wait_for(lambda: not problems(verified(district, district.url, "--level", "certified")), "the verdict")
+
+
+def test_an_earlier_dossier_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
+    report = verified(rewrite.district, rewrite.district.url, "--since", rewrite.kept / "yesterday.zip")
+    assert report["verdict"] == "failed" and ("log.rewritten", "test/district/1") in problems(report)
+
+
+def test_the_monitor_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
+    said = say("watch", rewrite.kept / "watched", rewrite.district.invitation, code=1)
+    assert "test/district/1 has two histories" in said
+
+
+def test_the_witness_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
+    district, demand = rewrite.district, ("--witnesses", rewrite.policy)
+    wait_for(lambda: "notary: it has cosigned another history" in refusal(district), "the refusal")
+    assert problems(verified(district, district.url, *demand)) == {("log.unwitnessed", "test/district/1")}
+    assert verified(district, rewrite.kept / "yesterday.zip", *demand)["verdict"] == "verified"
+
+
+def test_a_newspaper_s_copy_keeps_the_old_root(rewrite: Rewrite) -> None:
+    checkpoint = rewrite.kept / "newspaper/log/district/1/checkpoint"
+    before = checkpoint.read_bytes()
+    say("export", "--from", rewrite.district.url, "-o", rewrite.kept / "newspaper", code=1)
+    assert checkpoint.read_bytes() == before
+
+
+def test_cosignatures_outlast_witness_and_node_and_never_certify(tmp_path: Path, nodes: Nodes) -> None:
+    district, dossier = found_agencies(tmp_path)["district"], tmp_path / "dossier.zip"
+    with witness_for(district, format_vkey(district.verifier), tmp_path) as policy:
+        running = nodes.serve(district)
+        wait_for(lambda: is_exported(district, dossier, policy), "the witness")
+        assert [log["certified_size"] for log in verified(district, dossier)["logs"]] == [0]
+        running.stop()
+    nodes.serve(district)
+    wait_for(lambda: "no answer" in refusal(district), "the finding")
+    accept(district, district.grant())
+    say("export", "--from", district.url, "-o", dossier)
+    note = zipfile.Path(dossier, "log/district/1/checkpoint.witnessed").read_bytes()
+    assert has_quorum(read_witnesses(policy), parse_note(note))
+
+
+def test_a_witness_that_does_not_know_the_log_is_to_get_its_key(tmp_path: Path, nodes: Nodes) -> None:
+    district = found_agencies(tmp_path)["district"]
+    other = format_vkey(verifier_of("test/district/2", district.verifier.public_key))
+    with witness_for(district, other, tmp_path) as policy:
+        nodes.serve(district)
+        wait_for(lambda: format_vkey(district.verifier) in refusal(district), "the finding")
+    policy.unlink()
+    findings = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
+    assert any(finding["state"] == "settings" and policy.name in finding["text"] for finding in findings)

@@ -15,16 +15,20 @@ from typing import Any
 
 import pytest
 
+from ledger.tlog.tiles import encode_bundle
 from ledger.verify.ledger import quiet, verify
 from node.gossip.folders import FolderPulls
+from node.service.health import status_findings
 from node.service.node import Node
 from node.service.process import open_machine
+from node.service.status import status_of
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import DirectorySource
 from pledger.protocol.messages import Request
 from tests.support.agencies import DEADLINE_S, NODE_SECRETS
 from tests.support.forking_nodes import ServedTree
-from tests.support.memory_ledger import World, seed
+from tests.support.memory_ledger import HOUR, World, seed
+from tests.support.rewrites import folder_with
 from tests.support.virtual_network import Net, Peer, net_of
 
 NAMES = ("centre", "district", "sport")
@@ -103,6 +107,30 @@ def test_a_false_log_in_a_folder_is_named_and_the_others_are_taken(apart: Net) -
     put(apart, "district")
     apart.wait(3)
     assert centre.held("district") == district.held("district") and not centre.node.replicas.pull_errors
+
+
+def test_a_signed_leaf_of_a_later_format_asks_for_an_upgrade(apart: Net) -> None:
+    """The same leaf in place of a signed one is a fault of the folder."""
+    centre, later = apart.peers["centre"], b"\x97\x02 whatever a later program writes"
+    world = centre.agency.world
+    log = world.logs["district"]
+
+    def found_with(files: dict[str, bytes]) -> dict[str, str]:
+        folder_with(files, folder_of(apart, "district"))
+        apart.wait(3)
+        findings = status_findings(status_of(centre.node, HOUR))
+        return {found.state: found.detail for found in findings if "district" in found.detail}
+
+    log.take(log.leaf(log.opening()))
+    assert "upgrade" not in found_with(world.tree()) and centre.held("district") == 1
+    log.take(log.leaf(log.entry([log.grant()], by="registrar")))
+    forged = found_with(
+        log.files() | {"log/district/1/tile/entries/000.p/2": encode_bundle([log.leaves[0], later])}
+    )
+    assert "upgrade" not in forged and "test/district/1" in centre.node.replicas.pull_errors
+    log.append(later)
+    signed = found_with(log.files())
+    assert signed["upgrade"] == "district" and "not being updated" not in signed.get("others", "")
 
 
 @pytest.mark.slow
