@@ -17,7 +17,7 @@ from ledger.tlog.checkpoint import (
     sign_checkpoint,
 )
 from ledger.tlog.merkle import EMPTY_ROOT
-from ledger.tlog.note import format_note, parse_vkey, sign_note, verifier_of
+from ledger.tlog.note import NOTE_BYTES_MAX, format_note, parse_vkey, sign_note, verifier_of
 from tests.support.damaged_bytes import accepted, as_text, spoiled
 
 VECTORS = Path(__file__).parents[2] / "vectors"
@@ -106,7 +106,7 @@ def test_no_changed_signed_checkpoint_opens() -> None:
         TEXT.replace("8=\n", "8==\n"), TEXT.replace("AAEC", "AA-_"), TEXT.replace("AAEC", "AA EC"),
         TEXT.replace("AAECAwQF", "AwQF"), TEXT.replace("AAEC", "AAECAAEC"), TEXT.replace("\n", "\r\n"),
         TEXT.replace("region", "reg\x00ion"), TEXT.replace("region", "\ud800"), TEXT + "extension",
-        TEXT + "\textension\n", TEXT + "one\n\ntwo\n", TEXT + "long\n" * 60_000,
+        TEXT + "\textension\n", TEXT + "one\n\ntwo\n", TEXT + "long\n" * (NOTE_BYTES_MAX // 5),
     ],
     ids=lambda text: repr(text[-24:]),
 )  # fmt: skip
