@@ -58,7 +58,7 @@ DATE = {
 }
 RECORD_SCHEMA: dict[str, Any] = {
     "schema_dialect": "https://json-schema.org/draft/2020-12/schema",
-    "acts": {"152-fz": {"title": "О персональных данных", "number": "152-ФЗ", "date": "2006-07-27"}},
+    "acts": {"152-fz": {"title": "On Personal Data", "number": "152-FZ", "date": "2006-07-27"}},
     "roles": ["clerk", "guardian", "pupil"],
     "purposes": ["teaching", "portfolio"],
     "kinds": {
