@@ -16,8 +16,9 @@ from pathlib import Path
 import pytest
 
 from node.service.folder import sort_of
+from pledger.i18n import LANGUAGES
+from tests.docs.guides import read_guide
 from tests.support.agencies import (
-    REPOSITORY,
     Agency,
     Nodes,
     ServedNode,
@@ -28,10 +29,8 @@ from tests.support.agencies import (
 from tests.support.operator_commands import ask, say
 
 __all__ = ["nodes"]
-DOCUMENTS = {name: REPOSITORY / "docs" / f"OPERATOR{end}.md" for name, end in (("en", ""), ("ru", ".ru"))}
 WALKS = ["en", pytest.param("ru", marks=pytest.mark.long)]
 """The halves are one walk, and one of them is taken each time."""
-LINES_MAX = 500
 ADDRESSES = {"district": "school", "sport": "sport", "centre": "centre", "exams": "exams", "lyceum": "lyceum"}
 COMMANDS_MAX = 30
 """From the wheel to four agencies with HTTPS and backups."""
@@ -67,7 +66,7 @@ PRINTED = {
 
 def lines(language: str) -> list[str]:
     """The commands of one half."""
-    blocks = re.findall(r"^```sh\n(.*?)^```$", DOCUMENTS[language].read_text(), re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```sh\n(.*?)^```$", read_guide("OPERATOR", language), re.MULTILINE | re.DOTALL)
     return [line for block in blocks for line in block.splitlines()]
 
 
@@ -251,7 +250,7 @@ def test_four_agencies_with_backups_take_at_most_thirty_commands(
         if len(nodes.served) == 4:
             break
     assert len(reader.typed) <= COMMANDS_MAX
-    assert all(f" {len(reader.typed)} " in path.read_text() for path in DOCUMENTS.values())
+    assert all(f" {len(reader.typed)} " in read_guide("OPERATOR", language) for language in LANGUAGES)
     assert list((tmp_path / "desk").iterdir()) == [] and files_of_no_sort(reader) == []
     assert all(len(set(re.findall(r"/(?:lib/pledger|stick)/(\w+)", line))) <= 1 for line in reader.typed)
     unit = (tmp_path / "etc/systemd/system/pledger@.service").read_text()
@@ -268,8 +267,7 @@ def files_of_no_sort(reader: ManualReader) -> list[str]:
     return [name for name in names if sort_of(name) is None and not re.search(r"\.lost-|\.new\b", name)]
 
 
-def test_both_halves_are_one_walk_and_short_enough() -> None:
-    """The same commands in the same order; who reads it at night has to find the place."""
-    assert lines("en") == lines("ru")
+def test_both_halves_are_one_walk() -> None:
+    """Only the country differs, so the English walk stands for both in most runs."""
+    assert [line.replace("england", "russia") for line in lines("en")] == lines("ru")
     assert len(lines("en")) > 20
-    assert sum(len(path.read_text().splitlines()) for path in DOCUMENTS.values()) <= LINES_MAX

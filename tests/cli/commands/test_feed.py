@@ -29,6 +29,7 @@ from pledger.workspace.feed_decisions import decide_cases, open_cases
 from pledger.workspace.feed_lists import Decision, FeedCase, FeedList
 from pledger.workspace.school_lists import read_lists
 from pledger.workspace.session import Session
+from tests.docs.guides import read_guide
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
 from tests.support.office_client import unlocked_office
@@ -38,7 +39,8 @@ from tests.support.pupil_changes import at_work, rename
 pytestmark = pytest.mark.slow
 
 NIGHTS = REPOSITORY / "tests" / "vectors" / "feed"
-MANUAL = (REPOSITORY / "docs" / "FEED.md").read_text(encoding="utf-8")
+MANUAL = read_guide("FEED", "ru")
+"""The half with this school's marks and terms."""
 TERM = {"school_year": "2026/2027", "term": "q1", "scale": "ru5", "result_type": "term"}
 PUPILS = [f"M-{number:03}" for number in range(1, 31)]
 

@@ -1,0 +1,79 @@
+"""The two halves of each guide say the same, each in one language, and name only buttons that exist."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+
+import pytest
+
+from pledger.i18n import LANGUAGES
+from tests import texts
+from tests.docs.guides import GUIDES, WALK, file_name, read_guide
+from tests.support.source_texts import has_cyrillic
+
+OTHER_HALF = {"en": ("По-русски", "ru"), "ru": ("In English", "en")}
+"""The text of the link at the top, and the language that it leads to."""
+CODE = re.compile(r"^```.*?^```$|^    [^\n]*|`[^`]*`", re.MULTILINE | re.DOTALL)
+UNREAD = re.compile(r"<!--.*?-->|\]\([^)]*\)")
+"""Comments, and the targets of links."""
+ENGLISH_PHRASE = re.compile(r"[A-Za-z]+(?: [a-z]+){2}")
+STRUCTURE = re.compile(
+    r"^#+ |^\d+\. |^- |^\||^ +> |^```\w*|!\[|\*\*"
+    r"|(?:^|`|    )pledger(?: [a-z]+)+(?=[ `\n])|(?<![\w!-])--[a-z][a-z-]*",
+    re.MULTILINE,
+)
+"""Headings, steps, items, rows, quotations, blocks, pictures, buttons, commands and options."""
+LINK = re.compile(r"\]\(([^)#]*)")
+BOLD = re.compile(r"\*\*([^*]+)\*\*")
+"""A button; or a warning, if it ends with a full stop."""
+VALUE = re.compile(r"\{\w+\}|\d+")
+
+each_guide = pytest.mark.parametrize("guide", GUIDES)
+each_language = pytest.mark.parametrize("language", LANGUAGES)
+
+
+def body(guide: str, language: str) -> str:
+    """Return a half without the link to the other half."""
+    return read_guide(guide, language).split("\n", 3)[3]
+
+
+@cache
+def labels(language: str) -> set[str]:
+    """Return all that the program says, with one sign for each value."""
+    found = [message.id if language == "en" else message.string for message in texts.read()]
+    forms = [[one] if isinstance(one, str) else one or [] for one in found]
+    return {VALUE.sub("#", text) for some in forms for text in some}
+
+
+@each_guide
+@each_language
+def test_a_half_links_to_the_other_at_the_top(guide: str, language: str) -> None:
+    text, other = OTHER_HALF[language]
+    assert read_guide(guide, language).splitlines()[2] == f"[{text}]({file_name(guide, other)})"
+
+
+@each_guide
+def test_both_halves_have_the_same_headings_steps_and_commands(guide: str) -> None:
+    assert STRUCTURE.findall(body(guide, "en")) == STRUCTURE.findall(body(guide, "ru"))
+
+
+@each_guide
+def test_a_russian_half_links_to_the_same_guides_in_russian(guide: str) -> None:
+    english, russian = (LINK.findall(body(guide, language)) for language in ("en", "ru"))
+    assert [re.sub(r"\.ru(?=\.md)", "", link).replace("-ru.", "-en.") for link in russian] == english
+    assert not {file_name(name, "en") for name in GUIDES} & set(russian)
+
+
+@each_guide
+def test_a_half_has_one_language(guide: str) -> None:
+    assert [line for line in body(guide, "en").splitlines() if has_cyrillic(line)] == []
+    assert ENGLISH_PHRASE.findall(UNREAD.sub("", CODE.sub("", body(guide, "ru")))) == []
+
+
+@each_guide
+@each_language
+def test_each_button_is_on_some_page(guide: str, language: str) -> None:
+    """The walk is left out: it presses its buttons, and names pupils and files too."""
+    buttons = [one for one in BOLD.findall(WALK.sub("", body(guide, language))) if not one.endswith(".")]
+    assert [one for one in buttons if VALUE.sub("#", one) not in labels(language)] == []
