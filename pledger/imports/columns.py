@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from datetime import timedelta
 from functools import cache
 from itertools import pairwise
 
@@ -24,6 +25,7 @@ from pledger.imports.questions import (
     ATTENDANCE,
     CLASS_LIST,
     DAYS,
+    LEAVERS,
     MARKS,
     NAME_FIELDS,
     ROWS,
@@ -57,6 +59,12 @@ _SOURCES: Mapping[str, tuple[str, ...]] = {
     "date": ("last_day", "date"),
 }
 """Fields of an achievement, to the contents of columns that can fill them, the best first."""
+_NEEDED: Mapping[str, tuple[str, ...]] = {
+    CLASS_LIST: ("class", "local_id"),
+    ATTENDANCE: (*DAYS, "days_possible"),
+    LEAVERS: ("date", "exit_type"),
+}
+"""The fields that the kinds besides marks and achievements look for in columns."""
 _LOOKS: Mapping[str, Callable[[str], object]] = {
     "class": re.compile(r"\d\d?\W{0,2}[^\W\d]{1,2}\W?").fullmatch,
     "date": lambda text: words.days_in(text) or words.SLASHED_DAY.fullmatch(text),
@@ -118,6 +126,9 @@ class ColumnFinder:
         if len(found & set(DAYS)) > 1 and not any(self._is_clear(column) for column in marks):
             headers = " ".join(column.title for column in self._columns)
             return [] if words.LESSONS.search(f"{headers} {titles}") else [ATTENDANCE]
+        leaving = (*self._containing("left_on"), *self._containing("exit_type"))
+        if not marks and any(column.texts.total() >= _MOST * len(self._lines.rows) for column in leaving):
+            return [LEAVERS]
         has_class = bool(found & {"class", "class_level"}) or "class" in facts
         names = (self._lines.name_in(self._grid, row) for row in self._lines.rows)
         is_known = "name" in facts or any(map(self._school.pupils.called, names))
@@ -143,6 +154,8 @@ class ColumnFinder:
                 column.take(self._lines.who.get(column.place) or answer)
         if kind in ACHIEVEMENTS:
             self._choose_sources(facts)
+        if kind == LEAVERS and not self._having("date") and (leaving := self._containing("left_on")):
+            leaving[0].take("date")
         for column in self._open():
             content = self._contents[column.place]
             is_repeated = content != SUBJECT and any(other.meaning == content for other in self._columns)
@@ -340,20 +353,20 @@ class ColumnFinder:
                 self._dialogue.refuse("column", [self._grid.about_column(column.place)], why)
 
     def _ask_about_arrival(self) -> None:
-        """Ask about columns with days after this year's September, on which a child may have come."""
-        october = f"{school_year(self._school.today)[:4]}-10-01"
+        """Ask about columns with days on which a child may have come after this September, or will come."""
+        today = self._school.today
+        earliest = min(f"{school_year(today)[:4]}-10-01", str(today + timedelta(days=1)))
         for column in () if self._having("date") else self._open():
             days = [day for text in column.texts for day in words.days_in(text)]
-            is_late = any(october <= day <= str(self._school.today) for day in days)
+            is_late = self._contents[column.place] != "left_on" and any(
+                earliest <= day <= f"{today.year}-12-31" for day in days
+            )
             if is_late and "date" in words.fields_in(column.title) and not self._why_unread(column):
                 self._ask(column, ["date"])
 
     def _ask_about_similar(self, kind: str, facts: Collection[str]) -> None:
         """Ask about columns whose cells or words suggest a field that the records need and lack."""
-        needed = {CLASS_LIST: ("class", "local_id"), ATTENDANCE: (*DAYS, "days_possible")}.get(
-            kind, ("title", "result", "date")
-        )
-        for name in needed:
+        for name in _NEEDED.get(kind, ("title", "result", "date")):
             if name in facts or self._having(name) or (name == "class" and self._having("class_level")):
                 continue
             sources = {*_SOURCES.get(name, (name,)), *(("status",) if name == "result" else ())} - {SUBJECT}
@@ -373,7 +386,8 @@ class ColumnFinder:
             is_role = any(field_called(text) == "name" for text in column.texts) and len(column.texts) > 1
             is_status = "status" in words.fields_in(column.title) and (kind == MARKS or len(column.texts) > 1)
             is_sort = column.texts.total() == len(self._lines.rows) and _has_unclear_sorts(column)
-            if is_status or (is_sort and kind == MARKS) or (is_role and kind == CLASS_LIST):
+            is_verdict = kind in ACHIEVEMENTS and _has_yes_and_no(column)
+            if is_status or is_verdict or (is_sort and kind == MARKS) or (is_role and kind == CLASS_LIST):
                 column.take(ROWS)
         if kind == MARKS and self._having(VALUE):
             key = [column for column in self._columns if column.meaning not in ("", VALUE)]
@@ -577,6 +591,12 @@ def _has_unclear_sorts(column: Column) -> bool:
     others = [text for text in column.texts if not words.NOT_FINAL.search(text)]
     is_unclear = any(not (words.MARK.search(text) or words.FINAL.search(text)) for text in others)
     return is_unclear and len(others) < len(column.texts)
+
+
+def _has_yes_and_no(column: Column) -> bool:
+    """Return whether a column says yes for some pupils, and no for the others."""
+    others = [plain(text) for text in column.texts if not words.YES.fullmatch(plain(text))]
+    return 0 < len(others) < len(column.texts) and all(map(words.NO_RESULT.fullmatch, others))
 
 
 def _has_words(column: Column) -> bool:

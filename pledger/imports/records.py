@@ -16,7 +16,7 @@ from functools import lru_cache
 from ledger.records.record_types import ACHIEVEMENTS, OWN_SCALE, Kind
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault
-from pledger.drafts.rows import NO_FAULTS, Row
+from pledger.drafts.rows import NO_FAULTS, SCHOOL_FIELDS, Row
 from pledger.imports import words
 from pledger.imports.columns import is_bare_result, kind_named
 from pledger.imports.layout import LEFT_OUT, STRUCK, Column, Layout
@@ -26,7 +26,9 @@ from pledger.imports.questions import (
     ATTENDANCE,
     CLASS_LIST,
     DAYS,
+    LEAVERS,
     MARKS,
+    NAME_FIELDS,
     ROWS,
     SUBJECT,
     VALUE,
@@ -227,7 +229,7 @@ class RecordMaker:
 
     def _is_remark(self, column: Column, text: str) -> bool:
         """Return whether a cell that is not imported says that its row may not count."""
-        if column.meaning or column.why == LEFT_OUT:
+        if column.meaning or column.why == LEFT_OUT or self._kind.name == LEAVERS:
             return False
         return _says_void(text, is_mark=self._kind.name == MARKS)
 
@@ -310,25 +312,33 @@ class RecordMaker:
         if mark is not None and self._marks:
             fields = self._mark(row, mark)
         else:
-            result = self._grid.text(row, mark.place) if mark else self._cell(row, "result")
-            if not _DASHES.fullmatch(result) and (
-                look_of_mark(result) == "none" or words.GONE.search(result)
-            ):
-                abouts = (
-                    f"{self._grid.about_column(place)}:{plain(result)}",
-                    plain(result),
-                    *self._grid.about,
-                )
-                self._is_confirmed(ROWS, abouts, result, Sentence("{text}: left out", result))
-            fields = self._fields(
-                row, mark, [name for name in self._kind.fields if name not in ("org_id", *DAYS)]
-            )
+            self._check_achieved(row, mark)
+            names = [name for name in self._kind.fields if name not in (*SCHOOL_FIELDS, *DAYS)]
+            fields = self._fields(row, mark, names)
         if self._kind.name == ATTENDANCE:
             days = self._days(row, fields["days_possible"])
             if days is None:
                 return self._record(row, place, {}, {"": Sentence("the days do not add up")})
             fields |= days
         return self._record(row, place, {"local_id": self._table.pupils[row], **fields})
+
+    def _check_achieved(self, row: int, mark: Column | None) -> None:
+        """Ask whether a row counts, if its result or title says that the pupil has achieved nothing."""
+        for column in (
+            *([mark] if mark else self._columns.get("result", ())),
+            *self._columns.get("title", ()),
+        ):
+            text = self._grid.text(row, column.place)
+            is_absent = column.meaning == "result" and (
+                look_of_mark(text) == "none" or words.GONE.search(text)
+            )
+            if is_absent or words.NO_RESULT.fullmatch(plain(text)):
+                abouts = (
+                    f"{self._grid.about_column(column.place)}:{plain(text)}",
+                    plain(text),
+                    *self._grid.about,
+                )
+                self._is_confirmed(ROWS, abouts, text, Sentence("{text}: left out", text))
 
     @property
     def _name_place(self) -> int:
@@ -424,6 +434,9 @@ class RecordMaker:
                 raise _Waiting
         day = fields["date"] or str(self._school.notice_day or date(2000, 9, 1))
         is_new = not (self._school.pupils.called(name) or mention.local_id in self._school.pupils.by_id)
+        if is_new and not name and self._columns.keys().isdisjoint(NAME_FIELDS):
+            self._dialogue.ask("names", self._grid.about[0], self._grid.sheet.name)
+            raise _Waiting
         if (
             is_new
             and not fields["entry_type"]

@@ -217,6 +217,9 @@ COLUMNS: Mapping[str, WordList] = {
             номер документа, № документа, номер диплома, № диплома, номер приказа, № приказа""",
         "stage": "уровень образования, stage",
         "entry_type": "вид зачисления, способ зачисления, entry type",
+        "exit_type": """причина выбытия, причина отчисления, вид выбытия, exit type, reason for leaving,
+            leaving reason""",
+        "left_on": "дата выбытия, дата отчисления, date of leaving, leaving date, date left, left on",
         "days_possible": """учебных дней, дней в периоде, всего учебных дней, days possible, school days,
             possible sessions, sessions possible, possible""",
         "missed": """пропущено дней, дней пропущено, всего пропущено дней, пропущено всего, пропуски всего,
@@ -268,7 +271,7 @@ MARK = WordList(
 FILLER = WordList(
     """четверть, четверти, период*, наименовани*, за, по, и, предмет*, учебные периоды, учебный период,
     оценок, отметок, группа, гр, подгруппа, язык*, год, subject*, term, period, the, of, real, percentage,
-    grading, student, course, group"""
+    grading, student, course, group, legal"""
 )
 """Words that do not change the meaning of a header."""
 _NO_WORD = re.compile(r"[\W\d_]+")
@@ -325,6 +328,13 @@ NO_MARK = re.compile(
     r"|dns|dnf|dsq|отсутствовала?|освобожден[ао]?|не ?аттестован[ао]?|н/?атт\.?|зв\.?"
 )
 """Texts that stand in place of a missing mark."""
+NO_RESULT = re.compile(
+    r"(?:нет|no|none|nil|false|ложь|fail(?:ed)?|незачет|0+(?:[.,]0+)?|[-–—]+"
+    r"|(?:не|без|not|did not)(?: \w+){1,2}"
+    r"|(?:нет|no) (?:мест|наград|результат|award|prize|medal|place|result)\w*)\.?"
+)
+"""`plain` texts that say that a pupil has not got the achievement."""
+YES = re.compile(r"да|yes|true|истина")
 GONE = WordList(
     """выбыл*, отчислен*, отменен*, переведен*, withdrawn, left school, leaver, inactive, cancelled,
     to be deleted, deleted, void, trasladad*, anulad*, abgemeldet, не стартовал*, не явил*, не явилась, н/я,
@@ -369,6 +379,11 @@ _MEANINGS: Mapping[str, Mapping[str, WordList]] = {
         "new": WordList("нов*, впервые, new"),
         "transfer": WordList("перевод, переведен*, из другой школы, transfer"),
         "next_year": WordList("следующий класс, перешел, перешла, next year"),
+    },
+    "exit_type": {
+        "transferred": WordList("перевод, переведен*, в другую школу, transfer, transferred"),
+        "completed": WordList("окончил*, окончание, completed"),
+        "graduated": WordList("выпуск, выпускник*, выпускниц*, graduated"),
     },
     "result_type": {
         "exam_ege": WordList("егэ"),

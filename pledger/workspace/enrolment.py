@@ -364,7 +364,7 @@ def draft_leaving(session: Session, pupil: Pupil, cells: Mapping[str, str]) -> D
 
     The pupil stays in the class register, and can still be found there.
     """
-    return _draft(session, "transfer", pupil, {"from_org": pupil.school, **cells})
+    return _draft(session, "transfer", pupil, cells)
 
 
 def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:

@@ -14,6 +14,7 @@ from ledger.records.line import line_problem
 from ledger.records.record_types import Kind, check_fields, school_year
 from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula
+from pledger.drafts.rows import SCHOOL_FIELDS
 from pledger.drafts.values import value_of
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
@@ -24,6 +25,7 @@ from pledger.imports.questions import (
     EACH,
     KINDS,
     LATER,
+    LEAVERS,
     ROWS,
     SUBJECT,
     VALUE,
@@ -107,7 +109,7 @@ def asked_of(reading: Reading, school: SchoolData) -> list[AskedQuestion]:
 
 def title_of(kind: str) -> str:
     """Return the title for a file with records of the given kind."""
-    return say("A class list") if kind == CLASS_LIST else spoken("title", kind)
+    return {CLASS_LIST: say("A class list"), LEAVERS: say("Leavers")}.get(kind) or spoken("title", kind)
 
 
 def meaning_title(meaning: str) -> str:
@@ -119,7 +121,7 @@ def meaning_title(meaning: str) -> str:
 def facts_of(kind: Kind) -> list[str]:
     """Return the fields that a person can set for a table of this kind."""
     more = ["class"] if kind.name == CLASS_LIST else []
-    fields = (name for name in kind.fields if name not in ("org_id", VALUE, "evidence_hash"))
+    fields = (name for name in kind.fields if name not in (*SCHOOL_FIELDS, VALUE, "evidence_hash"))
     return [*more, *fields]
 
 

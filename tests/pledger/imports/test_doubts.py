@@ -124,3 +124,32 @@ def test_numbers_below_subjects_may_be_the_results_of_awards() -> None:
     text = f"{OLYMPIAD}\nФИО;Физика;Химия\n{ONE};1;2\n"
     assert asked(read(text, AWARD)) == [("column", "1!B"), ("column", "1!C")]
     assert values(read(text, AWARD, {("column", ""): "result"}), "category") == ["Физика", "Химия"]
+
+
+@pytest.mark.parametrize("result", ["нет", "No", "0", "-", "—", "не участвовал", "did not place", "none"])
+def test_a_result_that_denies_the_award_is_asked_about(result: str) -> None:
+    text = f"{OLYMPIAD}\nФИО;Результат\n{ONE};призёр\n{TWO};{result}\n"
+    key = "rows", f"1!B:{result.lower()}"
+    assert (asked(read(text, AWARD)), values(read(text, AWARD), "result")) == ([key], ["призёр"])
+    assert [len(read(text, AWARD, {key: answer}).rows) for answer in ("-", "yes")] == [1, 2]
+
+
+def test_a_column_of_yes_and_no_is_not_passed_over_in_a_list_of_awards() -> None:
+    reading = read(f"{OLYMPIAD}\nФИО;Прошёл отбор\n{ONE};да\n{TWO};нет\n", AWARD)
+    assert (asked(reading), reading.rows) == ([("rows", "1!B:да"), ("rows", "1!B:нет")], [])
+
+
+def test_a_class_list_whose_names_are_not_found_is_asked_for_them() -> None:
+    text = "UPN;Xa;Xb;Reg\nA92601;Wren;Ida;7A\nA92602;Quill;Clara;7A\n"
+    assert asked(read(text)) == [("names", "1!")]
+    assert values(read(text, {("names", "1!"): "B,C"}), "name") == ["Wren Ida", "Quill Clara"]
+
+
+def test_a_single_day_of_leaving_makes_no_list_of_leavers() -> None:
+    text = f"ФИО;Класс;Дата выбытия\n{ONE};7а;\n{TWO};7а;20.11.2026\n"
+    assert read(text).kind == "enrolment"
+    assert read(text.replace("7а;\n", "7а;21.11.2026\n")).kind == "transfer"
+
+
+def test_a_column_with_first_days_that_lie_ahead_is_asked_about() -> None:
+    assert asked(read(f"ФИО;Класс;Дата прибытия\n{ONE};7а;28.12.2026\n")) == [("column", "1!C")]
