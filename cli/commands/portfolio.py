@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from cli.terminal.own_node import await_own_node
 from cli.terminal.prompts import with_session
 from ledger.records.record_types import RecordSchema
 from pledger.base.files import create_file
+from pledger.drafts.cells import clean
 from pledger.drafts.names import loose
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
@@ -22,7 +24,7 @@ from pledger.spoken import UNTOLD, spoken, value_text
 from pledger.spoken import line_of as record_line
 from pledger.workspace.downloads import TOPICS, FileFormat, format_records, records_of_pupils, remember
 from pledger.workspace.portfolio import SignedRecord, fetch_portfolio, waiting_records
-from pledger.workspace.pupil import Pupil
+from pledger.workspace.pupil import Pupil, search_pupils, some_of
 from pledger.workspace.session import Session
 from pledger.workspace.sharing import (
     destroy_reminder,
@@ -40,7 +42,7 @@ from pledger.workspace.view import WorkspaceView
     "pledger portfolio --class 10A -o 10A.xlsx",
     "pledger portfolio --shared",
 )
-@click.argument("words", metavar="LOCAL_ID | --shared [NUMBER]", nargs=-1)
+@click.argument("words", metavar="LOCAL_ID | NAME | --shared [NUMBER]", nargs=-1)
 @click.option("--class", "class_name", metavar="CLASS", help="With -o: all pupils who are in this class.")
 @click.option("-o", "target", type=FILE, help="Save the records on this computer as a .csv or .xlsx file.")
 @click.option("--only", "topic", type=click.Choice(list(TOPICS)), help="With -o: only this table.")
@@ -66,7 +68,7 @@ def portfolio_command(
     it.
 
     With -o the node is not asked. A CSV file has a single table: the marks, unless you choose another. An
-    erasure cannot reach the file, so pledger remembers its name, and tells you when to delete it.
+    erasure cannot reach the file, so the program remembers its name, and tells you when to delete it.
 
     With --shared, NUMBER is the 16 digits that a family of another agency gave you, with or without spaces.
     Nothing is stored here: if you write something down, you are asked to destroy it as soon as the family
@@ -74,18 +76,29 @@ def portfolio_command(
     last four digits are enough for --destroyed.
     """
     if target or class_name or topic:
-        if not target or shared or agency or is_destroyed or len(words) + bool(class_name) != 1:
+        if not target or shared or agency or is_destroyed or bool(words) == bool(class_name):
             raise Usage("name one pupil or one class (--class), and the file to write (-o)")
-        pupils = _pupils_in(session, class_name) if class_name else [session.child(words[0])]
+        pupils = _pupils_in(session, class_name) if class_name else [_pupil_meant(session, words)]
         _save_records(session, pupils, target, topic or "")
         return
-    if not shared and (agency or is_destroyed or len(words) != 1):
-        raise Usage("name one pupil by the local id, or add --shared for a family's number")
+    if not shared and (agency or is_destroyed or not words):
+        raise Usage("name one pupil, or add --shared for a family's number")
     await_own_node(session.workspace)
     if shared:
         _follow_share(session, "".join(words), agency, is_destroyed=is_destroyed)
     else:
-        _show_portfolio(session, session.child(words[0]))
+        _show_portfolio(session, _pupil_meant(session, words))
+
+
+def _pupil_meant(session: Session, words: Sequence[str]) -> Pupil:
+    """Return the pupil with the typed local id, or the only pupil with the typed name; else raise `Usage`."""
+    typed, pupils = " ".join(words), session.register.pupils
+    own_lines = (pupil for pupil in pupils.values() if not pupil.alias_of)
+    found = [] if clean(typed) in pupils else search_pupils(own_lines, typed)
+    if len(found) > 1:
+        names = some_of([f"{pupil.local_id} ({pupil.name}, {pupil.class_name})" for pupil in found])
+        raise Usage("{typed} fits several pupils: {names}. Give the local id", repr(typed), names)
+    return found[0] if found else session.child(typed)
 
 
 def _pupils_in(session: Session, class_name: str) -> list[Pupil]:
