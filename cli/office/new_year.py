@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
@@ -15,22 +15,34 @@ from cli.office.proposal import ProposalTexts, ResultMessage, propose, refusal_t
 from cli.office.pupils import class_address, class_of, in_order
 from cli.office.trouble import Trouble, trouble_of
 from cli.terminal.advice import problem_text
+from ledger.sentence import Sentence
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Draft
 from pledger.errors import ListRefused, Usage
-from pledger.i18n import say
+from pledger.i18n import say, translated
 from pledger.workspace.class_moves import Move, check_enrolments_unchanged, draft_move
 from pledger.workspace.enrolment import ShownNotice, draft_leaving, read_enrolment, record_enrolment
 from pledger.workspace.gradebook import SchoolClass
-from pledger.workspace.new_year import Step, YearDraft, check_draft, read_draft, usual_step, write_draft
+from pledger.workspace.new_year import (
+    PREPARED_FROM_MONTH,
+    Step,
+    YearDraft,
+    check_draft,
+    progress_of,
+    read_draft,
+    usual_step,
+    write_draft,
+)
 from pledger.workspace.own_rights import last_day_of
 from pledger.workspace.precheck import make_plan, record_plan, send_first
-from pledger.workspace.pupil import Pupil
+from pledger.workspace.pupil import Pupil, some_of
 from pledger.workspace.register import PupilNames, Register
 from pledger.workspace.session import Session
 from pledger.workspace.submit import Recording
 
 PAGE = "year"
+STAY = "stay"
+"""The answer that the pupils whom the new class list lacks do not leave."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,21 +91,17 @@ def _page(
     office: Office, draft: YearDraft, *, told: ResultMessage | None = None, trouble: Trouble | None = None
 ) -> Page:
     seen = office.seen()
-    leavers = sum(bool(step.exit_type) for step in draft.steps.values())
-    unlisted, rights_end = set(draft.unlisted), last_day_of(seen.own_rights)
+    here = in_order(pupil for pupil in seen.register.pupils.values() if pupil.is_here)
+    rights_end = last_day_of(seen.own_rights)
     values = {
         "draft": draft,
         "classes": _class_steps(seen.register, draft),
         "exit_types": seen.record_schema.kinds["transfer"].schema["properties"]["exit_type"]["enum"],
-        "leavers": leavers,
-        "movers": len(draft.steps) - leavers,
-        "unlisted": [
-            pupil
-            for pupil in in_order(seen.register.pupils.values())
-            if pupil.is_here and pupil.pseudonym in unlisted
-            if not draft.steps.get(pupil.pseudonym, Step()).exit_type
-        ],
-        "today": office.today.isoformat(),
+        "progress": progress_of(seen.register, draft, office.today),
+        "unlisted": _unlisted(here, draft),
+        "overtaken": [pupil for pupil in here if pupil.pseudonym in draft.overtaken],
+        "repeating": [pupil for pupil in here if draft.is_repeating(pupil)],
+        "next_from": date(draft.year + 1, PREPARED_FROM_MONTH, 1),
         "notice": last_notice(seen) if draft.newcomers else None,
         "rights_end": rights_end,
         "needs_renewal": rights_end is not None and rights_end < date(draft.year + 1, 6, 30),
@@ -101,6 +109,16 @@ def _page(
         "trouble": trouble,
     }
     return Page(template="new_year.html", values=values, status=422 if trouble else 200)
+
+
+def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
+    """Return those of ``pupils`` whom the new class list lacks, and who do not leave."""
+    return [
+        pupil
+        for pupil in pupils
+        if pupil.is_here and pupil.pseudonym in draft.unlisted
+        if not draft.steps.get(pupil.pseudonym, Step()).exit_type
+    ]
 
 
 def save_draft(office: Office, sent: PageRequest) -> Answer:
@@ -121,44 +139,69 @@ def save_draft(office: Office, sent: PageRequest) -> Answer:
 
 
 def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
-    """Return the draft with the values in the form. A pupil whom the form lacks keeps the step."""
+    """Return the draft with the values in the form.
 
-    def typed(address: str) -> Step:
-        """Return the step in a row of the form. Leaving counts before a class."""
-        exit_type = sent.text(f"exit-{address}")
-        return Step(exit_type=exit_type) if exit_type else Step(clean(sent.text(f"to-{address}")))
-
+    A pupil whom the form lacks, or has in another class than the class register, keeps the step.
+    """
     steps = dict(draft.steps)
-    for pupil, _ in _with_steps(register, draft):
-        address = in_address(pupil.pseudonym)
-        if f"to-{address}" in sent.fields:
-            own = typed(address)
-            steps[pupil.pseudonym] = own if own != Step() else typed(class_address(class_of(pupil)))
+    for shown in _class_steps(register, draft):
+        usual = _typed_step(sent, shown.address, shown.step)
+        for pupil, step in shown.pupils:
+            address = f"{shown.address}-{in_address(pupil.pseudonym)}"
+            if f"to-{address}" in sent.fields:
+                own = _typed_step(sent, address, step)
+                has_own_way = own.class_name or own.exit_type
+                steps[pupil.pseudonym] = own if has_own_way else usual._replace(day=own.day or usual.day)
+    unlisted, answer = _unlisted(register.pupils.values(), draft), sent.text("unlisted")
+    if answer not in ("", STAY):
+        unchanged = (
+            pupil for pupil in unlisted if steps.get(pupil.pseudonym) == draft.steps.get(pupil.pseudonym)
+        )
+        steps |= {pupil.pseudonym: Step(exit_type=answer) for pupil in unchanged}
     dropped = sent.texts("dropped")
     return replace(
         draft,
         is_saved=True,
-        last_day=sent.text("last_day"),
-        first_day=sent.text("first_day"),
+        last_day=sent.text("last_day") or draft.last_day,
+        first_day=sent.text("first_day") or draft.first_day,
         steps=steps,
         newcomers=tuple(child for child in draft.newcomers if in_address("/".join(child)) not in dropped),
+        unlisted=() if answer else draft.unlisted,
+        overtaken=(),
     )
+
+
+def _typed_step(sent: PageRequest, address: str, shown: Step) -> Step:
+    """Return the step in a row of the form. If the row has a class and a way of leaving, the new one
+    counts."""
+    class_name, exit_type = clean(sent.text(f"to-{address}")), sent.text(f"exit-{address}")
+    own_day = sent.text(f"day-{address}")
+    is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
+    if own_day == shown.day and is_leaving != bool(shown.exit_type):
+        own_day = ""  # a first day is no last day
+    return Step(exit_type=exit_type, day=own_day) if is_leaving else Step(class_name, day=own_day)
 
 
 def check_step(office: Office, sent: PageRequest) -> Answer:
     """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
     name, notice = sent.text("step"), shown_notice(office, sent)
+    if name not in ("leave", "move", "enrol"):
+        return GoTo(PAGE)
 
     def do(session: Session) -> Answer:
         """Ask the node about the records, and show the proposal."""
         draft = _draft_of(office, session)
         titles = {"leave": say("Leavers"), "move": say("Move up"), "enrol": say("New pupils")}
         shown = ProposalTexts(title=titles[name], about="", back=PAGE)
-        due = draft.last_day if name == "leave" else draft.first_day
+        progress = progress_of(session.register, draft, office.today)
         if not draft.is_saved:
             return refuse(shown, say("Look through the draft and save it first."))
-        if office.today.isoformat() < due:
-            return refuse(shown, say("This can be signed from {day} on.", day(due)))
+        if not progress[name].due and progress[name].later:
+            return refuse(shown, say("This can be signed from {day} on.", day(progress[name].next_day)))
+        if not progress[name].due:
+            return refuse(shown, say("This is recorded already."))
+        if name == "enrol" and (progress["leave"].due or progress["move"].due):
+            return refuse(shown, say("Sign for the leavers and the classes first."))
         if name == "enrol":
             return _propose_newcomers(office, session, shown, draft, notice)
         return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
@@ -169,16 +212,21 @@ def check_step(office: Office, sent: PageRequest) -> Answer:
 def _propose_steps(
     office: Office, session: Session, shown: ProposalTexts, year: YearDraft, *, are_leaving: bool
 ) -> Page:
-    """Propose the records of all leavers, or those of all pupils who stay."""
-    pairs = [pair for pair in _with_steps(session.register, year) if bool(pair[1].exit_type) == are_leaving]
+    """Propose the records of the leavers, or those of the pupils who stay, as far as their day has come."""
+    pairs = [
+        (pupil, step)
+        for pupil, step in _with_steps(session.register, year)
+        if bool(step.exit_type) == are_leaving
+        and year.day_of(pupil, office.today) <= office.today.isoformat()
+    ]
     drafts, faults = list[Draft](), list[str]()
     for pupil, step in pairs:
         try:
             drafts.append(_draft_step(session, year, pupil, step, office.today))
         except ListRefused as error:
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
-    if faults or not drafts:
-        return refuse(shown, *faults or [say("This is recorded already.")])
+    if faults:
+        return refuse(shown, *faults)
     if not are_leaving and send_first(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, Move(drafts=drafts))
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
@@ -188,19 +236,34 @@ def _propose_steps(
         return refuse(shown, *(f"{names[fault.row or 1]}: {refusal_text(fault)}" for fault in plan.problems))
     classes = {pupil.pseudonym: step.class_name for pupil, step in pairs if step.class_name}
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes), offline=False)
-    signed = {pupil.pseudonym for pupil, _ in pairs}
     rows = [
         (pupil.name, pupil.class_name, f"{_step_text(step)}, {day(draft.fields['date'])}")
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
     ]
-    finish = _then_changing(office, sign, lambda draft: draft.without(signed))
-    return propose(office, session, shown, plan.records, finish, rows)
+    notes = _doubts(year, [pupil for pupil, _ in pairs])
+    return propose(office, session, shown, plan.records, _then_storing(office, sign), rows, notes)
+
+
+def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
+    """Return a note for each group of pupils whose step may be a mistake."""
+    groups = {
+        Sentence("These pupils repeat the year"): [pupil for pupil in pupils if year.is_repeating(pupil)],
+        Sentence("The new class list lacks these pupils"): _unlisted(pupils, year),
+        Sentence("These pupils changed their class after the draft was saved"): [
+            pupil for pupil in pupils if pupil.pseudonym in year.overtaken
+        ],
+    }
+    return [
+        f"{translated(text)}: {some_of([pupil.name for pupil in group])}"
+        for text, group in groups.items()
+        if group
+    ]
 
 
 def _draft_step(session: Session, year: YearDraft, pupil: Pupil, step: Step, today: date) -> Draft:
     if step.exit_type:
-        return draft_leaving(session, pupil, {"exit_type": step.exit_type, "date": year.last_day})
-    return draft_move(session, pupil, step.class_name, year.day_of_move(pupil, today))
+        return draft_leaving(session, pupil, {"exit_type": step.exit_type, "date": year.day_of(pupil, today)})
+    return draft_move(session, pupil, step.class_name, year.day_of(pupil, today))
 
 
 def _step_text(step: Step) -> str:
@@ -210,12 +273,11 @@ def _step_text(step: Step) -> str:
 def _propose_newcomers(
     office: Office, session: Session, shown: ProposalTexts, year: YearDraft, notice: ShownNotice | None
 ) -> Page:
-    """Propose the enrolment of the newcomers. Last year's pupils must have left the classes before."""
-    if year.steps:
-        return refuse(shown, say("Sign for the leavers and the classes first."))
+    """Propose the enrolment of the newcomers whose first day has come."""
     if notice is None:
         return refuse(shown, say("Choose the notice that the family was shown, and the day."))
     rows = [child.row(number, year.first_day) for number, child in enumerate(year.newcomers, start=1)]
+    rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
@@ -232,29 +294,20 @@ def _propose_newcomers(
         for child in enrolment.chosen
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
-
-    def without_newcomers(draft: YearDraft) -> YearDraft:
-        """Return the draft without the children of this proposal."""
-        return replace(draft, newcomers=tuple(new for new in draft.newcomers if new not in year.newcomers))
-
-    finish = _then_changing(office, sign, without_newcomers)
-    return propose(office, session, shown, plan.records, finish, table, notes)
+    return propose(office, session, shown, plan.records, _then_storing(office, sign), table, notes)
 
 
 def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
     return f"{cells['class']}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
 
 
-def _then_changing(
-    office: Office, sign: Callable[[Session], Recording], change: Callable[[YearDraft], YearDraft]
-) -> Callable[[Session], Recording]:
-    """Return a function that signs, and changes the draft unless the node has refused the records."""
+def _then_storing(office: Office, sign: Callable[[Session], Recording]) -> Callable[[Session], Recording]:
+    """Return a function that signs, and stores what is left of the draft."""
 
     def finish(session: Session) -> Recording:
-        """Sign, and take the signed steps out of the draft."""
+        """Sign, and forget the signed steps, so that a later change of name or class cannot revive them."""
         recording = sign(session)
-        if not recording.is_refused:
-            write_draft(session.store, change(_draft_of(office, session)))
+        write_draft(session.store, _draft_of(office, session))
         return recording
 
     return finish

@@ -1,14 +1,14 @@
 """Keeps the draft of a new school year: who leaves, who goes into which class, and who is new.
 
 A ledger accepts no record about the future. So the draft stays on this computer, and each step is signed on
-or after its day. A signed step leaves the draft. A pupil who has no step and no enrolment for the new year
-gets a proposed step, so nobody is forgotten.
+or after its day. The class register decides what is left to do: whoever has signed a step, it leaves the
+draft, and a pupil without a step gets a proposed step. So nobody is forgotten, and nobody moves twice.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from typing import NamedTuple
@@ -17,10 +17,9 @@ from ledger.records.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, loose
 from pledger.drafts.rows import LOCAL_ID, Row
-from pledger.errors import CellProblem, ListRefused, Usage
+from pledger.errors import Usage
 from pledger.workspace.class_moves import next_class
-from pledger.workspace.enrolment import class_in_row
-from pledger.workspace.pupil import LEVEL, Namesakes, Pupil
+from pledger.workspace.pupil import LEVEL, Pupil
 from pledger.workspace.register import Register
 from pledger.workspace.sealed import SealedStore, SealedValue
 
@@ -36,6 +35,8 @@ class Step(NamedTuple):
 
     class_name: str = ""
     exit_type: str = ""
+    day: str = ""
+    """The pupil's own first or last day (ISO); empty for the day of the whole school."""
 
 
 class ExpectedChild(NamedTuple):
@@ -45,6 +46,7 @@ class ExpectedChild(NamedTuple):
     class_name: str
     local_id: str
     entry_type: str
+    day: str
 
     def row(self, number: int, first_day: str) -> Row:
         """Return the child as a row of a class list."""
@@ -52,7 +54,7 @@ class ExpectedChild(NamedTuple):
         cells = {
             "name": self.name,
             "class": self.class_name,
-            "date": first_day,
+            "date": self.day or first_day,
             "entry_type": self.entry_type or ("new" if is_beginner else "transfer"),
         }
         return Row(0, cells | ({LOCAL_ID: self.local_id} if self.local_id else {}), cell=str(number))
@@ -60,30 +62,59 @@ class ExpectedChild(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class YearDraft:
-    """The steps into a new school year that are not signed yet."""
+    """The steps into a new school year that are not signed yet. Bytes are pseudonyms, and days are ISO."""
 
     year: int = 0
     """The calendar year in which the school year begins."""
     last_day: str = ""
-    """The day (ISO) on which the leavers leave."""
+    """The day on which the leavers leave."""
     first_day: str = ""
     is_saved: bool = False
     """Whether a person has looked through the proposed steps. Nothing is signed before."""
     steps: Mapping[bytes, Step] = field(default_factory=dict)
-    """By pseudonym."""
+    enrolments: Mapping[bytes, bytes] = field(default_factory=dict)
+    """Hash of the enrolment from which each pupil's step leads on."""
     newcomers: tuple[ExpectedChild, ...] = ()
     unlisted: tuple[bytes, ...] = ()
-    """Pseudonyms of the pupils whom the list of their new class lacks."""
+    """Pupils whom the list of their new class lacks."""
+    overtaken: tuple[bytes, ...] = ()
+    """Pupils whose step was replaced or dropped, because their class changed after the step was made."""
 
-    def without(self, pseudonyms: Collection[bytes]) -> YearDraft:
-        """Return the draft without the steps of some pupils."""
-        return replace(self, steps={key: step for key, step in self.steps.items() if key not in pseudonyms})
-
-    def day_of_move(self, pupil: Pupil, today: date) -> str:
-        """Return a pupil's first day (ISO) in the new class. A pupil has at most one enrolment on a day."""
-        if _enrolled_on(pupil) < self.first_day:
-            return self.first_day
+    def day_of(self, pupil: Pupil, today: date) -> str:
+        """Return the day of a pupil's step. A pupil has at most one enrolment on a day."""
+        step = self.steps[pupil.pseudonym]
+        if step.exit_type:
+            return step.day or self.last_day
+        if _enrolled_on(pupil) < (first_day := step.day or self.first_day):
+            return first_day
         return max(today, date.fromisoformat(_enrolled_on(pupil)) + timedelta(days=1)).isoformat()
+
+    def is_repeating(self, pupil: Pupil) -> bool:
+        """Return whether a pupil's step leads to the level of the old year again."""
+        class_name = self.steps.get(pupil.pseudonym, Step()).class_name
+        is_same = bool(class_name) and level_of(class_name) == level_of(pupil.class_name)
+        return is_same and not (self.has_begun(pupil) or self.is_admitted_for(pupil))
+
+    def has_begun(self, pupil: Pupil) -> bool:
+        """Return whether a pupil's class in the class register is one of the new year."""
+        return _enrolled_on(pupil) >= f"{self.year}-08-01"
+
+    def is_admitted_for(self, pupil: Pupil) -> bool:
+        """Return whether a pupil came to the school in this summer or later."""
+        return all(movement.day >= f"{self.year}-06-01" for movement in pupil.movements if movement.day)
+
+    def day_fault(self, day: str, *, is_last: bool) -> str:
+        """Return why a text cannot be a leaver's last day, or else a first day; "" if it can."""
+        earliest = f"{self.year}-05-01" if is_last else f"{self.year}-08-01"
+        try:
+            is_fitting = earliest <= day == date.fromisoformat(day).isoformat() <= f"{self.year}-12-31"
+        except ValueError:
+            is_fitting = False
+        if is_fitting:
+            return ""
+        if is_last:
+            return Sentence("the last day must be between May and December {year}, not {day}", self.year, day)
+        return Sentence("the first day must be between August and December {year}, not {day}", self.year, day)
 
 
 _DRAFT = SealedValue("new_year", YearDraft)
@@ -95,6 +126,13 @@ def level_of(class_name: str) -> int:
     return int(level[0]) if level else 0
 
 
+def class_fault(name: str) -> str:
+    """Return why a text cannot be the name of a class; "" if it can."""
+    if LEVEL.search(name) and len(name) <= CLASS_CHARS_MAX and name.isprintable():
+        return ""
+    return Sentence("«{name}» is no name of a class: write it with its year, such as 8A", name)
+
+
 def read_draft(store: SealedStore, register: Register, record_schema: RecordSchema, today: date) -> YearDraft:
     """Return the draft of the school year that is next or has just begun, with a step for each open pupil."""
     year = today.year - (today.month < PREPARED_FROM_MONTH)
@@ -103,7 +141,7 @@ def read_draft(store: SealedStore, register: Register, record_schema: RecordSche
         has_quarters = "q1" in record_schema.kinds["subject_result"].schema["properties"]["term"]["enum"]
         last_day = f"{year}-06-30" if has_quarters else f"{year}-07-20"
         draft = YearDraft(year=year, last_day=last_day, first_day=f"{year}-09-01")
-    return with_proposed_steps(draft, [pupil for pupil in register.pupils.values() if pupil.is_here])
+    return brought_up_to_date(draft, [*register.pupils.values()])
 
 
 def write_draft(store: SealedStore, draft: YearDraft) -> None:
@@ -111,27 +149,81 @@ def write_draft(store: SealedStore, draft: YearDraft) -> None:
     _DRAFT.write(store, draft)
 
 
-def with_proposed_steps(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
-    """Return the draft with a step for exactly those of ``pupils`` who still need one."""
-    top = max((level_of(pupil.class_name) for pupil in pupils), default=0)
-    steps = dict[bytes, Step]()
-    for pupil in pupils:
-        step, is_in_new_year = draft.steps.get(pupil.pseudonym), _enrolled_on(pupil) >= f"{draft.year}-08-01"
-        if is_in_new_year and step in (None, Step(pupil.class_name)):
+def brought_up_to_date(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
+    """Return the draft with exactly the steps and newcomers that the class register still lacks."""
+    here = [pupil for pupil in pupils if pupil.is_here]
+    steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
+    by_class = dict[str, list[Step]]()
+    for pupil in here:
+        if pupil.pseudonym in steps and not (draft.has_begun(pupil) or draft.is_admitted_for(pupil)):
+            by_class.setdefault(pupil.class_name, []).append(steps[pupil.pseudonym])
+    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
+    top = max((level_of(pupil.class_name) for pupil in of_old_year), default=0)
+    for pupil in here:
+        if pupil.pseudonym in steps or draft.has_begun(pupil):
             continue
-        if step is not None:
-            steps[pupil.pseudonym] = step
-        elif all(movement.day >= f"{draft.year}-06-01" for movement in pupil.movements if movement.day):
-            steps[pupil.pseudonym] = Step(pupil.class_name)  # enrolled in summer, for the new year
-        elif not draft.is_saved and level_of(pupil.class_name) == top and top in _FINAL_LEVELS:
+        if draft.is_admitted_for(pupil):
+            steps[pupil.pseudonym] = Step(pupil.class_name)
+        elif pupil.class_name in by_class:
+            steps[pupil.pseudonym] = usual_step(by_class[pupil.class_name])
+        elif level_of(pupil.class_name) == top and top in _FINAL_LEVELS:
             steps[pupil.pseudonym] = Step(exit_type="completed")
         else:
             steps[pupil.pseudonym] = Step(next_class(pupil.class_name))
-    return replace(draft, steps=steps)
+    overtaken = [pupil.pseudonym for pupil in here if _is_overtaken(draft, pupil, steps.get(pupil.pseudonym))]
+    return replace(
+        draft,
+        steps=steps,
+        enrolments={pupil.pseudonym: _enrolment_of(pupil) for pupil in here},
+        newcomers=_still_expected(draft.newcomers, [pupil for pupil in here if draft.is_admitted_for(pupil)]),
+        overtaken=tuple(dict.fromkeys([*draft.overtaken, *overtaken])),
+    )
+
+
+def _has_open_step(draft: YearDraft, pupil: Pupil) -> bool:
+    """Return whether a pupil has a step that is neither done nor made for another class."""
+    step = draft.steps.get(pupil.pseudonym)
+    if step is None or (draft.has_begun(pupil) and loose(step.class_name) == loose(pupil.class_name)):
+        return False
+    if step.exit_type and not draft.has_begun(pupil):
+        return True
+    return draft.enrolments.get(pupil.pseudonym) == _enrolment_of(pupil)
+
+
+def _is_overtaken(draft: YearDraft, pupil: Pupil, step_now: Step | None) -> bool:
+    """Return whether the pupil will not get, or has not got, what the stored step says."""
+    stored = draft.steps.get(pupil.pseudonym)
+    if stored is None or stored == step_now:
+        return False
+    return step_now is not None or loose(stored.class_name) != loose(pupil.class_name)
+
+
+def _still_expected(
+    newcomers: Iterable[ExpectedChild], admitted: Sequence[Pupil]
+) -> tuple[ExpectedChild, ...]:
+    """Return the newcomers who are not among the ``admitted`` pupils. A pupil stands for one child."""
+    unmatched, expected = list(admitted), list[ExpectedChild]()
+    for child in newcomers:
+        if pupil := next((pupil for pupil in unmatched if _is_enrolled_as(child, pupil)), None):
+            unmatched.remove(pupil)
+        else:
+            expected.append(child)
+    return tuple(expected)
+
+
+def _is_enrolled_as(child: ExpectedChild, pupil: Pupil) -> bool:
+    """Return whether a pupil is the child. A pupil who was added by hand has a number made from the class."""
+    if child.local_id and not pupil.local_id.startswith(f"{pupil.class_name}-"):
+        return child.local_id == pupil.local_id and is_named(pupil.name, child.name)
+    return loose(pupil.class_name) == loose(child.class_name) and is_named(pupil.name, child.name)
 
 
 def _enrolled_on(pupil: Pupil) -> str:
     return pupil.enrolment.day if pupil.enrolment else ""
+
+
+def _enrolment_of(pupil: Pupil) -> bytes:
+    return pupil.enrolment.record if pupil.enrolment else b""
 
 
 def usual_step(steps: Iterable[Step]) -> Step:
@@ -139,101 +231,37 @@ def usual_step(steps: Iterable[Step]) -> Step:
     return Counter(steps).most_common(1)[0][0]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Progress:
+    """How many pupils of a step can be signed today, and how many wait for a later day."""
+
+    due: int
+    later: int
+    next_day: str
+    """The first of the later days (ISO); empty if nobody waits."""
+
+
+def progress_of(register: Register, draft: YearDraft, today: date) -> dict[str, Progress]:
+    """Return what is left of each step: ``leave``, ``move`` and ``enrol``."""
+    days: dict[str, list[str]] = {"leave": [], "move": []}
+    for pupil in register.pupils.values():
+        if step := draft.steps.get(pupil.pseudonym):
+            days["leave" if step.exit_type else "move"].append(draft.day_of(pupil, today))
+    days["enrol"] = [child.day or draft.first_day for child in draft.newcomers]
+    return {
+        name: Progress(due=len(all_days) - len(later), later=len(later), next_day=min(later, default=""))
+        for name, all_days in days.items()
+        for later in [[day for day in all_days if day > today.isoformat()]]
+    }
+
+
 def check_draft(draft: YearDraft) -> None:
     """Raise `Usage` unless the days lie in the summer and autumn of the year, and each class has a level."""
-    try:
-        last, first = date.fromisoformat(draft.last_day), date.fromisoformat(draft.first_day)
-    except ValueError:
-        raise Usage("type both days like {example}", f"{draft.year}-09-01") from None
-    is_iso = (last.isoformat(), first.isoformat()) == (draft.last_day, draft.first_day)
-    if not (is_iso and date(draft.year, 5, 1) <= last < first):
-        raise Usage(
-            "the leavers' last day must be in May {year} or later, and before the first day", draft.year
-        )
-    if not date(draft.year, 8, 1) <= first <= date(draft.year, 12, 31):
-        raise Usage("the first day must be between August and December {year}", draft.year)
-    for step in draft.steps.values():
-        if not step.exit_type and not _is_class_name(step.class_name):
-            raise Usage("«{name}» is no name of a class: write it with its year, such as 8A", step.class_name)
-
-
-def _is_class_name(name: str) -> bool:
-    return LEVEL.search(name) is not None and len(name) <= CLASS_CHARS_MAX and name.isprintable()
-
-
-def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -> YearDraft:
-    """Return the draft in which listed pupils go into their listed classes, and other children are new.
-
-    A later list of a class replaces its newcomers. Raises `ListRefused` if a row is faulty or ambiguous.
-    """
-    here = {pupil.local_id: pupil for pupil in register.pupils.values() if pupil.is_here}
-    namesakes, listed = Namesakes(here.values()), dict[bytes, Step]()
-    newcomers, problems = list[ExpectedChild](), list[CellProblem]()
-    for row in rows:
-        if row.faults:
-            problems += [row.problem(name, text) for name, text in row.faults.items()]
-            continue
-        name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
-        class_name, _ = class_in_row(row.cells)
-        pupils = [here[local_id]] if local_id in here else _meant(namesakes, name, class_name, draft)
-        if fault := _fault_of(pupils, name, local_id, class_name, listed):
-            problems.append(row.problem("name", fault))
-        elif pupils:
-            listed[pupils[0].pseudonym] = Step(class_name)
-        else:
-            newcomers.append(ExpectedChild(name, class_name, local_id, row.cells.get("entry_type", "")))
-    if problems:
-        raise ListRefused(problems)
-    classes = {loose(step.class_name) for step in listed.values()}
-    classes |= {loose(child.class_name) for child in newcomers}
-    steps = {**draft.steps, **listed}
-    expected = [key for key, step in steps.items() if loose(step.class_name) in classes]
-    expected += [
-        pupil.pseudonym
-        for pupil in here.values()
-        if pupil.pseudonym not in steps and loose(pupil.class_name) in classes
-    ]
-    return replace(
-        draft,
-        steps=steps,
-        newcomers=(
-            *(child for child in draft.newcomers if loose(child.class_name) not in classes),
-            *newcomers,
-        ),
-        unlisted=tuple(key for key in dict.fromkeys([*draft.unlisted, *expected]) if key not in listed),
-    )
-
-
-def _meant(namesakes: Namesakes, name: str, class_name: str, draft: YearDraft) -> list[Pupil]:
-    """Return the pupils whom a name in a class of the new year may mean.
-
-    A beginner with the name of a leaver is another child: nobody goes back, or skips two levels.
-    """
-    fitting = [
-        pupil
-        for pupil in namesakes.called(name)
-        if is_named(pupil.name, name) and 0 <= level_of(class_name) - level_of(pupil.class_name) <= 2
-    ]
-    planned = [
-        pupil
-        for pupil in fitting
-        if loose(draft.steps.get(pupil.pseudonym, Step(pupil.class_name)).class_name) == loose(class_name)
-    ]
-    return planned or fitting
-
-
-def _fault_of(
-    pupils: Sequence[Pupil], name: str, local_id: str, class_name: str, listed: Collection[bytes]
-) -> str:
-    """Return why a row cannot be taken as it is; "" if it can. ``pupils`` are those whom it may mean."""
-    if not _is_class_name(class_name):
-        return Sentence("«{name}» is no name of a class: write it with its year, such as 8A", class_name)
-    if len(pupils) > 1 or (pupils and pupils[0].pseudonym in listed):
-        return Sentence("{name} may be more than one child: add a column with the pupil numbers", name)
-    if pupils and pupils[0].local_id == local_id and not is_named(pupils[0].name, name):
-        return Sentence(
-            "{local_id} is {name} in the class register: another child needs another number",
-            local_id,
-            pupils[0].name,
-        )
-    return ""
+    faults = [draft.day_fault(draft.last_day, is_last=True), draft.day_fault(draft.first_day, is_last=False)]
+    if draft.last_day >= draft.first_day:
+        faults.append(Sentence("the last day of the leavers must be before the first day of the new year"))
+    for step in set(draft.steps.values()):
+        faults.append("" if step.exit_type else class_fault(step.class_name))
+        faults.append(step.day and draft.day_fault(step.day, is_last=bool(step.exit_type)))
+    if fault := next(filter(None, faults), ""):
+        raise Usage(fault)

@@ -14,6 +14,10 @@ from tests.support.office_client import OfficeClient, unlocked_office
 pytestmark = pytest.mark.slow
 
 NEW_LIST = "Фамилия Имя;Класс\nСказкина Алёна;8б\nПридумов Елисей;8б\nЛужайкин Савва;8б\n"
+LEAVERS = (
+    "ФИО;Дата выбытия;Причина выбытия\n"
+    "Сказкина Алёна;25.06.2025;перевод\nНебывалов Тихон;20.08.2025;переведён\n"
+)
 
 
 @pytest.fixture
@@ -35,7 +39,7 @@ def test_a_draft_of_june_is_signed_step_by_step(
     clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     open_year(office, monkeypatch, "2025-06-10")
-    office.press("Read the class list", {"file": ("new.csv", NEW_LIST.encode())})
+    office.press("Read the list", {"file": ("new.csv", NEW_LIST.encode())})
     office.press("Add it to the draft of the new school year")
     office.fill("Небывалов Тихон: leaves", "transferred")
     assert "The draft is saved" in office.press("Save the draft")
@@ -50,7 +54,7 @@ def test_a_draft_of_june_is_signed_step_by_step(
     assert "Сказкина Алёна 7а 8б, 1 Sep 2025" in office.press("move")
     office.press("Sign")
     assert "Лужайкин Савва 8б, 1 Sep 2025" in office.press("enrol")
-    assert office.press("Sign").count("Nothing is left to sign.") == 3
+    assert "The next year can be prepared from 1 Jun 2026 on." in office.press("Sign")
     assert clerk.classes() == {"7a-01": "8б", "7a-02": "7а", "7b-01": "8б", "8б-001": "8б"}
     assert "can be signed now" not in office.get("classes")
 
@@ -63,6 +67,67 @@ def test_a_step_is_not_signed_before_its_day(office: OfficeClient, monkeypatch: 
     office.press("Save the draft", first_day="2025-09-08")
     office.html, office.url = page
     assert "from 8 Sep 2025 on" in office.press("move") and "Sign" not in office.buttons
+
+
+def test_each_leaver_is_signed_on_the_own_day(
+    clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The list is given to the ordinary import, which leads to the draft."""
+    open_year(office, monkeypatch, "2025-06-10")
+    office.get("import")
+    assert "lies in the future" not in office.press("Next", {"file": ("leavers.csv", LEAVERS.encode())})
+    office.press("Add it to the draft of the new school year")
+    office.press("Save the draft")
+    open_year(office, monkeypatch, "2025-07-01")
+    office.press("leave")
+    assert "from 20 Aug 2025 on" in office.press("Sign")
+    assert [pupil.left for pupil in clerk.register().pupils.values()] == ["2025-06-25, transferred", "", ""]
+
+
+def test_a_step_that_is_signed_in_two_tabs_is_recorded_once(
+    clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_year(office, monkeypatch, "2025-09-01")
+    office.press("Save the draft")
+    with_button = office.html, office.url
+    office.get("year")
+    office.press("move")
+    with_proposal = office.html, office.url
+    office.get("year")
+    office.press("move")
+    office.press("Sign")
+    office.html, office.url = with_proposal
+    office.press("Sign")
+    office.html, office.url = with_button
+    assert "This is recorded already." in office.press("move")
+    assert len(clerk.entries()) == 2 and clerk.classes()["7a-01"] == "8а"
+
+
+def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
+    clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_year(office, monkeypatch, "2025-09-01")
+    lines = "Фамилия Имя;Класс\nСказкина Алёна;8а\nПридумов Елисей;7б\n"
+    office.press("Read the list", {"file": ("new.csv", lines.encode())})
+    assert "lacks these pupils: Небывалов Тихон" in office.press("Add it to the draft of the new school year")
+    office.press("Save the draft", unlisted="transferred")
+    assert "Check the leavers: 1" in office.buttons
+    assert "These pupils repeat the year: Придумов Елисей" in office.press("move")
+    office.press("Sign")
+    assert clerk.classes() == {"7a-01": "8а", "7a-02": "7а", "7b-01": "7б"}
+    assert "Check the new classes: 1" not in office.buttons
+
+
+def test_a_class_that_was_to_leave_goes_on_when_its_next_class_is_typed(
+    office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_year(office, monkeypatch, "2025-09-01")
+    office.fill("7а: leaves", "completed")
+    office.press("Save the draft")
+    assert "Check the leavers: 2" in office.buttons
+    office.fill("7а: next class", "8в")
+    office.press("Save the draft")
+    assert "Check the new classes: 3" in office.buttons
 
 
 def test_a_wrong_class_is_named_and_the_typed_values_stay(
