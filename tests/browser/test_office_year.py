@@ -1,4 +1,5 @@
-"""The new school year and a teacher's column of marks, in a real browser and by keyboard."""
+"""In a real browser: the new school year and a teacher's column of marks by keyboard, and a report card on
+paper."""
 
 from __future__ import annotations
 
@@ -6,9 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from cli.terminal.options import now
+from ledger.records.record_types import school_year
 from tests.browser.office_window import Sit
+from tests.browser.printouts import printed
 from tests.support.agencies import Nodes
-from tests.support.clerks import enrolled_clerk
+from tests.support.clerks import RESULTS, Clerk, enrolled_clerk, stopped_node
 
 pytestmark = pytest.mark.slow
 
@@ -37,3 +41,19 @@ def test_a_class_moves_up_and_gets_its_first_marks(tmp_path: Path, nodes: Nodes,
     assert "Recorded." in window.press("Sign")
     assert clerk.marks("value") == [("7a-01", "5"), ("7a-02", "4")]
     assert browser.complaints() == []
+
+
+def test_no_banner_is_printed_on_a_report_card(clerk: Clerk, nodes: Nodes, sit: Sit) -> None:
+    """The screen says that a list waits for the server."""
+    marks = clerk.file("marks.csv", RESULTS.replace("2024/2025", school_year(now().date())))
+    with stopped_node(clerk.agency, nodes):
+        clerk.type("import", marks, "--yes", "--offline")
+        window = sit(clerk, "en")
+        window.unlock()
+        window.click("7а")
+        assert "1 list waits for the server" in window.press("Report cards of all")
+        paper = printed(window.browser)
+    assert paper.text.count("REPORT CARD FOR") == len(paper.sheets) == 2 and not paper.has_amber
+    assert [
+        text for text in ("for the server", "Settings", "only one key", "2 sheets") if text in paper.text
+    ] == []

@@ -246,6 +246,11 @@ class OfficeClient:
         """A number that a form may be sent with."""
         return dict(self.page.forms[0].fields)["number"]
 
+    @property
+    def cookies(self) -> dict[str, str]:
+        """The cookies with which a real browser can show the same pages."""
+        return {cookie.key: cookie.value for cookie in self._session.cookie_jar}
+
     def at(self, path: str) -> str:
         """Return the address of a page of this run."""
         return "/".join([*self.url.split("/")[:4], path])

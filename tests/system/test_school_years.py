@@ -1,13 +1,15 @@
 """A school of 360 pupils lives through three years in the office, at a running node and with a moved clock.
 
-At the end the downloads equal the files that went in, and the dossier verifies.
+The second summer and the teacher's last column are done in a browser. At the end the downloads equal the
+files that went in, and the dossier verifies.
 """
 
 from __future__ import annotations
 
 import csv
 import io
-from collections.abc import Iterator, Mapping, Sequence
+import re
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from datetime import date, timedelta
@@ -17,9 +19,12 @@ from pathlib import Path
 import pytest
 
 from cli.office import server
+from cli.office.drawing import term_name
 from cli.terminal.options import now
 from ledger.records.record_types import default_schema_json
 from pledger.drafts.curricula import curricula
+from tests.browser.chromium import Browser
+from tests.browser.office_window import OfficeTab
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, exchange
 from tests.support.moved_clock import MovedClock
@@ -28,7 +33,7 @@ from tests.support.office_pages import open_class
 from tests.support.operator_commands import say
 from tests.support.registrars import Registrar
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 CLASS_SIZE, LEVELS, SUBJECTS, YEARS = 30, 6, 10, 3
 TERM_ENDS = {"t1": (0, 12, 15), "t2": (1, 3, 20), "t3": (1, 5, 28)}
@@ -67,7 +72,7 @@ ENGLAND = Country(
     letters="AB",
     scale="gcse",
     marks="456789",
-    syllables="ban cor dil fex gum kep los mir",
+    syllables="ban cor dil fex gum kep los o'mir",
     given_names="Ada Bertie Clara Dev Esme Femi José Zoë",
     award=("Regional Chess Cup", "Silver"),
     days_header="Possible sessions",
@@ -106,18 +111,28 @@ class School:
             self.pupils.append({"local_id": f"P{number}", "name": name, "class": f"{level}{letter}"})
 
     def change_year(self) -> list[Line]:
-        """Move all up, admit beginners, let two pupils swap their classes; return the leavers."""
+        """Move all up and admit beginners; return the leavers.
+
+        Two pupils swap their classes, one repeats the year, and a beginner has the name of an older pupil.
+        """
         last = self.country.first_level + LEVELS - 1
         leavers = [pupil for pupil in self.pupils if int(pupil["class"][:-1]) == last]
+        stayers = [pupil for pupil in self.pupils if pupil not in leavers]
         self.pupils = [
-            pupil | {"class": f"{int(pupil['class'][:-1]) + 1}{pupil['class'][-1]}"}
-            for pupil in self.pupils
-            if pupil not in leavers
+            pupil | {"class": f"{int(pupil['class'][:-1]) + 1}{pupil['class'][-1]}"} for pupil in stayers
         ]
         one, other = self.pupils[0], self.pupils[CLASS_SIZE]
         one["class"], other["class"] = other["class"], one["class"]
+        self.pupils[2]["class"] = stayers[2]["class"]
         self._admit(self.country.first_level)
+        self.pupils[-1]["name"] = self.pupils[3]["name"]
         return leavers
+
+    def replace_pupil(self) -> tuple[Line, Line]:
+        """Let a pupil leave, and a newcomer take the seat; return both."""
+        (number, name), leaver = next(self._names), self.pupils[5]
+        self.pupils[5] = leaver | {"local_id": f"P{number}", "name": name}
+        return leaver, self.pupils[5]
 
     def note(self, topic: str, lines: Sequence[Line]) -> Sequence[Line]:
         self.given.setdefault(topic, []).extend(lines)
@@ -149,37 +164,89 @@ class School:
         award = {"kind": "contest_award", "title": title, "result": result, "date": day.isoformat()}
         return [pupil | award for pupil in self.pupils[day.month :: 25]]
 
-    def file(self, lines: Sequence[Line]) -> Mapping[str, tuple[str, bytes]]:
-        """Return lines as the upload of a form."""
+    def file(self, lines: Sequence[Line]) -> bytes:
+        """Return lines as a CSV file."""
         header = ";".join(lines[0]).replace("days_possible", self.country.days_header)
-        return {
-            "file": ("list.csv", "\n".join([header, *(";".join(line.values()) for line in lines)]).encode())
-        }
+        return "\n".join([header, *(";".join(line.values()) for line in lines)]).encode()
 
 
 @dataclass(frozen=True)
 class Desk:
-    """A member of staff with the open office."""
+    """A member of staff who uses the office over HTTP."""
 
     member: Clerk
     office: OfficeClient
 
-    def sign_file(self, file: Mapping[str, tuple[str, bytes]], count: int) -> None:
-        self.office.get("import")
-        self.office.press("Next", file)
-        assert f"{count} records are now in the ledger." in self.office.press("sign")
+    def open(self, path: str) -> str:
+        return self.office.get(path)
+
+    def press(self, button: str) -> str:
+        return self.office.press(button)
+
+    def upload(self, data: bytes, button: str) -> str:
+        return self.office.press(button, {"file": ("list.csv", data)})
+
+    def type_column(self, lines: Sequence[Line]) -> str:
+        """Type the marks of a class in a subject and term; return the proposal."""
+        open_class(self.office, lines[0]["class"])
+        self.office.press("Type marks", subject=lines[0]["subject_title"], term=lines[0]["term"])
+        for line in lines:
+            self.office.fill(line["name"], line["value"])
+        return self.office.press("Check it")
+
+    def sign_file(self, data: bytes, count: int) -> None:
+        self.open("import")
+        self.upload(data, "Next")
+        assert re.search(f"^{count} records? (is|are) now in the ledger.$", self.press("sign"), re.MULTILINE)
+
+    def enrol_file(self, data: bytes, count: int, day: date) -> None:
+        self.open("import")
+        self.upload(data, "Next")
+        self.office.press("Next", NOTICE, shown_on=day.isoformat())
+        assert re.search(f"^{count} pupils? (is|are) enrolled.$", self.press("sign"), re.MULTILINE)
 
     def first_page(self) -> str:
         """Ask for the rights, as the office does each day, and return the first page."""
-        self.office.get("settings")
-        self.office.press("Who has a right to this school's records, and until when")
-        return self.office.get("classes")
+        self.open("settings")
+        self.press("Who has a right to this school's records, and until when")
+        return self.open("classes")
 
-    def sign_step(self, step: str) -> None:
-        assert "can be signed now" in self.office.get("classes")
-        self.office.follow("The new school year")
-        self.office.press(step)
-        assert "Recorded." in self.office.press("Sign")
+
+@dataclass(frozen=True)
+class BrowserDesk(Desk):
+    """A member of staff who uses the office in a browser."""
+
+    tab: OfficeTab
+
+    def open(self, path: str) -> str:
+        for name, value in self.office.cookies.items():
+            cookie = {"name": name, "value": value, "url": self.office.at(""), "path": "/"}
+            self.tab.browser.driver.execute_cdp_cmd("Network.setCookie", cookie)
+        self.tab.browser.open(self.office.at(path))
+        return self.tab.browser.text
+
+    def press(self, button: str) -> str:
+        self.tab.click(button)
+        return self.tab.browser.text
+
+    def upload(self, data: bytes, button: str) -> str:
+        path = self.tab.folder / "list.csv"
+        path.write_bytes(data)
+        self.tab.browser.one("[type=file]").send_keys(str(path))
+        return self.press(button)
+
+    def type_column(self, lines: Sequence[Line]) -> str:
+        """Type down the column with Enter, as the page orders the pupils."""
+        browser, marks = self.tab.browser, {line["name"]: line["value"] for line in lines}
+        self.open("classes")
+        self.press(lines[0]["class"])
+        self.tab.unfold("Add marks")
+        self.tab.fill("subject", lines[0]["subject_title"])
+        self.tab.fill("term", term_name(lines[0]["term"]))
+        self.tab.press("Type marks")
+        keys = [key for name in browser.texts("[data-column] label") for key in (marks[name], "ENTER")]
+        self.tab.go(lambda: browser.keys(*keys))
+        return browser.text
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -194,18 +261,15 @@ class Life:
     clock: MovedClock
 
     def first_day(self, year: int) -> None:
-        office, school = self.clerk.office, self.school
-        office.get("classes")
-        office.follow("Import a class list")
-        office.press("Next", school.file(school.pupils))
-        office.press("Next", NOTICE, shown_on=f"{year}-09-01")
-        assert f"{len(school.pupils)} pupils are enrolled." in office.press("sign")
+        school = self.school
+        assert "Import a class list" in self.clerk.open("classes")
+        self.clerk.enrol_file(school.file(school.pupils), len(school.pupils), date(year, 9, 1))
         for other in (self.colleague, self.teacher):
             for adding, added in ((self.clerk, other), (other, self.clerk)):
-                adding.office.get("colleagues")
+                adding.open("colleagues")
                 adding.office.press("Add", name=added.member.name, key=added.member.key)
 
-    def terms(self, year: int) -> None:
+    def terms(self, year: int, teacher: Desk) -> None:
         """The clerk imports marks and awards, her colleague attendance, and a teacher types a last column."""
         school = self.school
         school.note("enrolments", [pupil | {"date": f"{year}-09-01"} for pupil in school.pupils])
@@ -213,9 +277,11 @@ class Life:
         typed = list[Line]()
         for term, (later, month, day) in TERM_ENDS.items():
             self.clock.go_to(today := date(year + later, month, day))
+            if term == "t2":
+                self._replace_pupil(today - timedelta(days=60))
             marks = school.note("marks", school.marks(year, term))
             if term == "t3":
-                column = school.pupils[0]["class"], school.subjects[-1]
+                column = school.pupils[-1]["class"], school.subjects[-1]
                 typed = [line for line in marks if (line["class"], line["subject_title"]) == column]
             for desk, lines in (
                 (self.clerk, [line for line in marks if line not in typed]),
@@ -223,42 +289,54 @@ class Life:
                 (self.colleague, school.note("attendance", school.attendance(year, term))),
             ):
                 desk.sign_file(school.file(lines), len(lines))
-        exchange(self.clerk.member, self.teacher.member)
-        self._type_column(typed)
-        for desk in (self.colleague, self.teacher):
+        exchange(self.clerk.member, teacher.member)
+        assert len(typed) == CLASS_SIZE
+        teacher.type_column(typed)
+        assert "Recorded." in teacher.press("Sign")
+        for desk in (self.colleague, teacher):
             exchange(desk.member, self.clerk.member)
 
-    def _type_column(self, lines: Sequence[Line]) -> None:
-        office = self.teacher.office
-        assert len(lines) == CLASS_SIZE
-        open_class(office, lines[0]["class"])
-        office.press("Type marks", subject=lines[0]["subject_title"], term=lines[0]["term"])
-        for line in lines:
-            office.fill(line["name"], line["value"])
-        office.press("Check it")
-        assert "Recorded." in office.press("Sign")
+    def _replace_pupil(self, day: date) -> None:
+        """A pupil leaves in the middle of the year, and a newcomer comes."""
+        school, when = self.school, {"date": day.isoformat()}
+        leaver, newcomer = school.replace_pupil()
+        self.clerk.sign_file(
+            school.file(school.note("leavers", [leaver | when | {"exit_type": "transferred"}])), 1
+        )
+        school.note("enrolments", [newcomer | when])
+        self.clerk.enrol_file(school.file([newcomer | when | {"entry_type": "transfer"}]), 1, day)
+        exchange(self.clerk.member, self.colleague.member)
 
-    def summer(self, year: int) -> None:
+    def summer(self, year: int, desk: Desk) -> None:
         """The draft is made in June, the leavers go in July, rights are renewed in August."""
-        office, school = self.clerk.office, self.school
+        school = self.school
         self.clock.go_to(date(year, 6, 10))
-        assert "Prepare the new school year" in office.get("classes")
-        office.follow("The new school year")
-        leavers = school.change_year()
-        office.press("Read the class list", school.file(school.pupils))
-        office.press("Add it to the draft of the new school year")
-        office.press("Save the draft", last_day=f"{year}-07-20")
-        school.note("leavers", [pupil | {"date": f"{year}-07-20"} for pupil in leavers])
+        assert "Prepare the new school year" in desk.open("classes")
+        leaving = {"date": f"{year}-07-15", "exit_type": "completed"}
+        leavers = school.note("leavers", [pupil | leaving for pupil in school.change_year()])
+        desk.open("year")
+        for lines in (leavers, school.pupils):
+            desk.upload(school.file(lines), "Read the list")
+            desk.press("Add it to the draft of the new school year")
+        assert "The draft is saved." in desk.press("Save the draft")
         self.clock.go_to(date(year, 7, 21))
-        self.clerk.sign_step("leave")
+        self._sign_step(desk, f"Check the leavers: {len(leavers)}")
         self.clock.go_to(date(year, 8, 10))
         assert "Your rights end on" in self.clerk.first_page()
         assert len(self.registrar.staff("renew", "--until", date(year + 1, 8, 31), "--yes")["renewed"]) == 3
         self.clock.go_to(date(year, 9, 1))
         assert "Your rights end" not in self.clerk.first_page()
-        for step in ("move", "enrol"):
-            self.clerk.sign_step(step)
-        assert school.subjects[0] in office.press("Find", typed=school.pupils[0]["local_id"])
+        self._sign_step(desk, f"Check the new classes: {len(school.pupils) - 2 * CLASS_SIZE}")
+        self._sign_step(desk, f"Check the new pupils: {2 * CLASS_SIZE}")
+        assert "can be signed now" not in desk.open("classes")
+        assert school.subjects[0] in self.clerk.office.press("Find", typed=school.pupils[0]["local_id"])
+
+    @staticmethod
+    def _sign_step(desk: Desk, button: str) -> None:
+        assert "can be signed now" in desk.open("classes")
+        desk.open("year")
+        desk.press(button)
+        assert "Recorded." in desk.press("Sign")
 
     def download(self, desk: Desk, topic: str) -> list[Line]:
         desk.office.get("signed")
@@ -267,9 +345,7 @@ class Life:
         return list(csv.DictReader(io.StringIO(desk.office.saved.decode("utf-8-sig"))))
 
 
-@pytest.mark.parametrize(
-    "country", [ENGLAND, pytest.param(RUSSIA, marks=pytest.mark.long)], ids=lambda country: country.name
-)
+@pytest.mark.parametrize("country", [ENGLAND, RUSSIA], ids=lambda country: country.name)
 def test_three_school_years(
     country: Country, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -295,10 +371,13 @@ def test_three_school_years(
             school=school, clerk=clerk, colleague=colleague, teacher=teacher, registrar=registrar, clock=clock
         )
         life.first_day(first)
-        life.terms(first)
-        for year in range(first + 1, first + YEARS):
-            life.summer(year)
-            life.terms(year)
+        life.terms(first, teacher)
+        life.summer(first + 1, clerk)
+        life.terms(first + 1, teacher)
+        tab = OfficeTab(Browser(), tmp_path, "en", with_script=True)
+        stack.callback(tab.browser.quit)
+        life.summer(first + 2, BrowserDesk(clerk.member, clerk.office, tab))
+        life.terms(first + 2, BrowserDesk(teacher.member, teacher.office, tab))
 
         assert len(school.given["marks"]) == YEARS * 3 * SUBJECTS * 360
         for topic, lines in school.given.items():

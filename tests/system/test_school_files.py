@@ -1,0 +1,65 @@
+"""The files of an English school's own system go through the office, from the first day to the summer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date
+from pathlib import Path
+
+import pytest
+
+from cli.office.office import Office
+from tests.support.agencies import REPOSITORY, Nodes
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.programs import english_clerk
+
+pytestmark = pytest.mark.slow
+
+FILES = REPOSITORY / "tests" / "vectors" / "school"
+GRADES = {
+    "Which marks does the school give here?": "gcse",
+    "Which subject is «PE»?": "PE",
+    "Which subject is «Food Preparation & Nutrition»?": "Food Preparation & Nutrition",
+}
+TERM = {"Which term is it?": "t1", "Which school year is it?": "2026/2027"}
+
+
+def read(office: OfficeClient, name: str, *rounds: Mapping[str, str]) -> str:
+    """Import a file, and answer the questions of each round; return the last page."""
+    office.get("import")
+    office.press("Next", {"file": (name, (FILES / name).read_bytes())})
+    for answers in rounds:
+        for question, answer in answers.items():
+            office.fill(question, answer)
+        office.press("answer")
+    return office.text
+
+
+def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The school has two pupils called James Wilson, and its system writes "Legal Surname"."""
+    clerk = english_clerk(tmp_path, nodes)
+    with unlocked_office(clerk.home) as office:
+        for enrolled in ("89 pupils are enrolled. Not everything", "1 pupil is enrolled."):
+            read(office, "students-on-roll.xlsx")
+            office.press("Next", {"notice": ("notice.txt", b"What we record")}, shown_on="2026-09-01")
+            for label in office.page.labels if clerk.register().pupils else ():
+                if office.page.labels[label].name == "enrol":
+                    office.fill(label)
+            assert enrolled in office.press("sign")
+
+        office.get("subjects")
+        office.press("Add the marks", marks="Emerging\nDeveloping\nSecure\nMastering")
+        for name, rounds, count in (
+            ("autumn-grades.xlsx", [GRADES, {"«6+»: Which mark is it? Type - for none.": "6"}], 838),
+            ("attendance-autumn-2026.csv", [TERM], 90),
+            ("awards-autumn.csv", [{"What is in this file?": "contest_award"}], 6),
+            ("ks3-art-9a.csv", [TERM], 30),
+        ):
+            read(office, name, *rounds)
+            assert f"{count} records are now in the ledger.\n" in office.press("sign"), name
+
+        monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 6, 10)))
+        assert "21 rows: 20 taken" in read(office, "leavers.csv")
+        text = office.press("Add it to the draft of the new school year")
+        assert "The list lacks these pupils, who leave in the draft: Okafor George" in text
+        assert "Pupils in the draft: 30. This can be signed from 20 Jul 2027 on." in text
