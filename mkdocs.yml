@@ -64,7 +64,15 @@ nav:
           - The simulator: SIMULATOR.md
           - Reporting a weakness: SECURITY.md
   - По-русски:
-      - Оператору: OPERATOR.ru.md
+      - Школе:
+          - Работа в браузере: STAFF.ru.md
+          - Потерянный ключ: LOST.ru.md
+          - Выгрузка из журнала: FEED.ru.md
+      - Семье: FAMILY.ru.md
+      - Оператору:
+          - Работа узла: OPERATOR.ru.md
+          - Раздвоения и украденные ключи: ERAS.ru.md
+          - PostgreSQL: POSTGRESQL.ru.md
       - Команды: COMMANDS.ru.md
       - Виды записей и правила: KINDS.ru.md
   - Reference:

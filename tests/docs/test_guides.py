@@ -10,7 +10,7 @@ import pytest
 from pledger.i18n import LANGUAGES
 from tests import texts
 from tests.docs.guides import GUIDES, WALK, file_name, read_guide
-from tests.support.source_texts import has_cyrillic
+from tests.support.source_texts import ROOT, has_cyrillic
 
 OTHER_HALF = {"en": ("По-русски", "ru"), "ru": ("In English", "en")}
 """The text of the link at the top, and the language that it leads to."""
@@ -18,6 +18,8 @@ CODE = re.compile(r"^```.*?^```$|^    [^\n]*|`[^`]*`", re.MULTILINE | re.DOTALL)
 UNREAD = re.compile(r"<!--.*?-->|\]\([^)]*\)")
 """Comments, and the targets of links."""
 ENGLISH_PHRASE = re.compile(r"[A-Za-z]+(?: [a-z]+){2}")
+RUSSIAN_WORD = re.compile("[а-яё]{2,}", re.IGNORECASE)
+RUSSIAN_LINK = re.compile(r"\[[^\]]*\]\([^)]*\.ru\.md[^)]*\)")
 STRUCTURE = re.compile(
     r"^#+ |^\d+\. |^- |^\||^ +> |^```\w*|!\[|\*\*"
     r"|(?:^|`|    )pledger(?: [a-z]+)+(?=[ `\n])|(?<![\w!-])--[a-z][a-z-]*",
@@ -67,8 +69,19 @@ def test_a_russian_half_links_to_the_same_guides_in_russian(guide: str) -> None:
 
 @each_guide
 def test_a_half_has_one_language(guide: str) -> None:
+    """The English half has English examples too."""
     assert [line for line in body(guide, "en").splitlines() if has_cyrillic(line)] == []
     assert ENGLISH_PHRASE.findall(UNREAD.sub("", CODE.sub("", body(guide, "ru")))) == []
+
+
+def test_no_english_document_has_russian_prose() -> None:
+    """Code, single letters and links to Russian documents are no prose."""
+    documents = [
+        ROOT / "README.md",
+        *(path for path in ROOT.glob("docs/**/*.md") if ".ru" not in path.suffixes),
+    ]
+    prose = {path.name: RUSSIAN_LINK.sub("", CODE.sub("", path.read_text("utf-8"))) for path in documents}
+    assert {name: words for name, text in prose.items() if (words := RUSSIAN_WORD.findall(text))} == {}
 
 
 @each_guide
