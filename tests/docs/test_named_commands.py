@@ -24,8 +24,8 @@ NAMED = re.compile(
 )
 """Words behind the program's name or at the start of a code span, and the options right behind them."""
 PROSE = re.compile(
-    "alone|as|asks|by|cannot|command|dossier|fills|for|format|has|here|in|installed|keeps|keys|knows|met|name|needs"
-    "|again|appends|at|with|before|can|ever|is|too|on|pledger|python|remembers|rules|says|ships|what|would|wrote"
+    "alone|as|asks|by|cannot|command|dossier|fills|for|format|has|here|in|installed|keys|knows|met|name|needs"
+    "|again|appends|at|with|before|can|ever|is|too|on|pledger|python|rules|says|ships|what|would|wrote"
 )
 """Words behind the program's name that are no command: "pledger alone says ..."."""
 
