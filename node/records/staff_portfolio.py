@@ -43,7 +43,8 @@ def show_portfolio(
         for record in portfolio.live.values()
         if record.kind in kinds and not is_withdrawal(record.fields)
     ]
-    readers = [Reader(scope=scope, purpose=purpose) for purpose in PURPOSES for scope in near]
+    own = access.own_in(portfolio, author)
+    readers = [Reader(scope=scope, purpose=purpose, own=own) for purpose in PURPOSES for scope in near]
     shown = {reader: access.shown_to(reader, portfolio, facts) for reader in readers}
     records = list({record.hash: record for of_reader in shown.values() for record in of_reader}.values())
     reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))

@@ -4,9 +4,9 @@
 
     [signed, signature]
     signed = [1, writer key, reader key, sealed content]
-    content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...],
-               slip_events: [event...], lists: [decision...], feed_lists: {source: list}, decided: {case:
-               word}}
+    content = {made_ms: time, entries: [entry...], pupils: [line...], pupils_use: word,
+               no_marks: [row...], slip_events: [event...], lists: [decision...],
+               feed_lists: {source: list}, decided: {case: word}}
 
 Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
 key. Therefore the writer signs the file, and `pledger.workspace.colleagues` accepts only files from keys that
@@ -16,7 +16,7 @@ a person has named.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Annotated
+from typing import Annotated, Literal, TypeAlias
 
 from ledger import codec, crypto
 from ledger.codec import MapForm, Natural, bounded
@@ -39,6 +39,14 @@ LISTED_MAX = 2000
 """Most subjects and own marks in a file. A large college has some hundred."""
 _DOMAIN = b"pledger/colleague-file/v1\x00"
 
+PupilsUse: TypeAlias = Literal["merge", "replace", "fill"]
+"""How the reader takes a line about a pupil whom she knows.
+
+- merge: both may change the register, and the reader gets the records that withdraw a movement
+- replace: the reader gets no such records, so a line that the writer has changed replaces hers
+- fill: the writer may not change the register, and has only a part of each line, so the line is ignored
+"""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ColleagueFile:
@@ -51,6 +59,7 @@ class ColleagueFile:
     names."""
     entries: tuple[OutboxEntry, ...] = ()
     pupils: tuple[Pupil, ...] = ()
+    pupils_use: PupilsUse = "merge"
     no_marks: Noted = field(default_factory=dict)
     slip_events: tuple[SlipEvent, ...] = ()
     """Further and ended slips, so that the reader notices a proof of an erasure that leaves a parent out."""
@@ -68,6 +77,7 @@ class _Content(MapForm, frozen=True):
     made_ms: Natural
     entries: Annotated[list[PackedEntry], bounded(0, ITEMS_MAX)]
     pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
+    pupils_use: PupilsUse
     no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
     lists: Annotated[Decisions, bounded(0, LISTED_MAX)]
     feed_lists: Annotated[FeedLists, bounded(0, LISTED_MAX)]
@@ -82,6 +92,7 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
         made_ms=file.made_ms,
         entries=entries,
         pupils=file.pupils,
+        pupils_use=file.pupils_use,
         no_marks=file.no_marks,
         slip_events=file.slip_events,
         lists=file.lists,
@@ -119,6 +130,7 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
         made_ms=content.made_ms,
         entries=entries,
         pupils=content.pupils,
+        pupils_use=content.pupils_use,
         no_marks=content.no_marks,
         slip_events=content.slip_events,
         lists=content.lists,

@@ -208,7 +208,8 @@ def file_for(session: Session, reader: bytes) -> bytes:
     if colleague and not _is_exchange_open(session, colleague):
         raise Usage("access for {name} has expired: add this colleague again", colleague.name)
     if rights[reader]:
-        return seal_colleague_file(_file_for_feed(session, reader), session.signer, reader)
+        names = reading_rights(session, keys, reader).register_part(_file_for_feed(session, reader))
+        return seal_colleague_file(names, session.signer, reader)
     entries = [
         stored
         for stored in _accepted_entries(session)
@@ -386,7 +387,7 @@ def take_missing(
     completed = _completing(session, file.entries)
     for stored in (*new, *completed):
         _check_entry(session, stored)
-    pupils = _take_pupils(session, file.pupils, colleague, new, is_own=is_own)
+    pupils = _take_pupils(session, file, colleague, new, is_own=is_own)
     with session.store.writing():
         session.shared.update(*map(_for_colleague, (*new, *completed)))
         SETTLED.remove(session.store, (record.hash for stored in completed for record in stored.records))
@@ -453,7 +454,7 @@ def _ended_movements(session: Session, pupils: Iterable[Pupil], new: Iterable[Ou
 
 def _take_pupils(
     session: Session,
-    pupils: Sequence[Pupil],
+    file: ColleagueFile,
     colleague: Colleague | None,
     new: Iterable[OutboxEntry],
     *,
@@ -464,6 +465,7 @@ def _take_pupils(
     Returns the local ids of the new pupils. If an enrolment was withdrawn after the file was written, the
     file does not restore the enrolment.
     """
+    pupils, is_replaced = file.pupils, file.pupils_use == "replace"
     if not pupils:
         return ()
     lines = _pupil_digests(pupils)
@@ -479,7 +481,11 @@ def _take_pupils(
 
     def is_changed(portfolio: bytes) -> bool:
         """Return whether the colleague has changed this pupil's data since both computers exchanged it."""
-        if colleague is None or portfolio not in colleague.lines_taken:
+        if colleague is None or file.pupils_use == "fill":
+            return False
+        if is_replaced:
+            return lines[portfolio] != colleague.lines_taken.get(portfolio)
+        if portfolio not in colleague.lines_taken:
             return False
         seen = colleague.lines_taken[portfolio], colleague.lines_given.get(portfolio)
         return lines[portfolio] not in seen
@@ -489,7 +495,7 @@ def _take_pupils(
         for pupil in with_own_ids(theirs, merged.register)
         if is_own or pupil.pseudonym not in unchanged_pseudonyms or is_changed(pupil.pseudonym)
     ]
-    register = merge_pupils(merged.register, changed, theirs=True).register
+    register = merge_pupils(merged.register, changed, theirs=True, may_shrink=is_replaced).register
     if register != session.register:
         session.save_register(register)
     return merged.added
@@ -687,7 +693,15 @@ def _write_for_colleague(
     names = _file_for_feed(session, colleague.key) if colleague.is_feed else _register_file(session)
     names = allowed.register_part(names)
     digest = _digest(
-        [names.pupils, names.no_marks, names.slip_events, names.lists, names.feed_lists, names.decided]
+        [
+            names.pupils,
+            names.pupils_use,
+            names.no_marks,
+            names.slip_events,
+            names.lists,
+            names.feed_lists,
+            names.decided,
+        ]
     )
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))

@@ -152,14 +152,16 @@ class MergedRegister:
     """Local ids of the new pupils."""
 
 
-def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = False) -> MergedRegister:
+def merge_pupils(
+    register: Register, pupils: Iterable[Pupil], *, theirs: bool = False, may_shrink: bool = False
+) -> MergedRegister:
     """Return a copy of the class register with the ``pupils`` of another register merged in, and the ids of
     new pupils.
 
     By default a known pupil's line stays as it is. With ``theirs`` the line from ``pupils`` replaces the
     known line, under the known local id, unless the known line already contains all movements of the new line
-    and more. If the other register says that a pupil left and came back, the former line is taken over and
-    the new portfolio gets the local id.
+    and more, and ``may_shrink`` is false. If the other register says that a pupil left and came back, the
+    former line is taken over and the new portfolio gets the local id.
 
     A new pupil whose local id is taken gets a different local id. Only a person can say whether both are one
     child.
@@ -168,7 +170,8 @@ def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = 
     merged, added = dict(register.pupils), list[str]()
     for pupil in sorted(pupils, key=lambda pupil: not pupil.is_former):
         if (known := by_pseudonym.get(pupil.pseudonym)) is not None:
-            if theirs and len(known.movements) > len(pupil.movements) and _has_all_movements(known, pupil):
+            is_poorer = len(known.movements) > len(pupil.movements) and _has_all_movements(known, pupil)
+            if theirs and is_poorer and not may_shrink:
                 continue
             if pupil.is_former and not known.is_former and pupil.local_id not in merged:
                 del merged[known.local_id]

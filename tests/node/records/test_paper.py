@@ -776,19 +776,20 @@ def test_an_issuer_hears_neither_when_a_child_came_nor_when_it_left(
 def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
-    """Staff without the right to marks learn nothing, and the family sees the guesses of a teacher."""
+    """Staff without the right to marks learn nothing, a subject teacher learns only that there is a mark,
+    and the family sees the guesses of both teachers."""
     coach = {"role": "coach", "kinds": ("sport_award",)}
-    auditor, teacher = {"role": "auditor"}, {"role": "subject_teacher"}
-    found = {}
-    for name, scope in {"coach": coach, "auditor": auditor, "teacher": teacher}.items():
+    others = {role: {"role": role} for role in ("auditor", "subject_teacher", "class_teacher")}
+    found, looks = {}, []
+    for name, scope in {"coach": coach, **others}.items():
         school.take(school.agency.grant(name, **scope))
         guesses = [mark("anna", number=at, value=value) for at, value in enumerate("345", start=20)]
         posted = [school.agency.entry([guess], by=name, number=at) for at, guess in enumerate(guesses, 400)]
         answers = school.submit(*posted)
         found[name] = [b"already recorded" in answer.body for answer in answers]
-        assert len(parent.see()["looks"]) == (name == "teacher")
-    nothing = [False] * 3
-    assert found == {"coach": nothing, "auditor": nothing, "teacher": [False, False, True]}
+        looks.append(len(parent.see()["looks"]))
+    assert found.pop("class_teacher") == [False, False, True]
+    assert not any(map(any, found.values())) and looks == [0, 0, 1, 2]
 
 
 def test_a_share_ends_on_the_day_on_which_its_slip_is_ended(
