@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.agency_prompts import node_passphrase, unlock_root_key
+from cli.terminal.agency_prompts import node_passphrase, unlock_root_key, warn_of_ending_rights
 from cli.terminal.answer import Part
 from cli.terminal.new_agency import ask_about, ask_networks, parse_networks
 from cli.terminal.options import (
@@ -212,6 +212,7 @@ def _admit_staff(
         output.remark(
             say("{unit} has one key so far. A consent on paper needs a second person's key.", scope.unit)
         )
+    warn_of_ending_rights(config.directory, today)
 
 
 def _ask_role_and_day(

@@ -23,7 +23,7 @@ from __future__ import annotations
 import csv
 import datetime
 import io
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.terminal import output
-from cli.terminal.answer import Table
+from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -66,6 +66,8 @@ from ledger.errors import LedgerError
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Grant
 from ledger.origin import Place
+from ledger.records.entry import RECORDS_PUBLIC_MAX
+from ledger.records.vocabulary import Scope
 from ledger.sentence import Sentence
 from pledger.base.files import create_file
 from pledger.errors import Usage
@@ -84,8 +86,8 @@ from pledger.workspace.settings import (
 )
 
 if TYPE_CHECKING:
-    from node.admin.grants import AgencyDirectory, SentEntry
-    from node.admin.renewal import KnownGrant
+    from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant
+    from node.admin.renewal import RenewalPlan
 
 
 @command("list", "pledger staff list", "pledger staff list --agency-dir district")
@@ -96,8 +98,7 @@ if TYPE_CHECKING:
 def list_command(agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None) -> None:
     """Show who was granted and revoked, from the agency's public log (checked as it is read).
 
-    School and role need the passphrase. A registrar sees them for the own grants, and staff for the rights in
-    force at their school.
+    School and role need the passphrase. Staff see them only for the rights in force at their school.
     """
     if agency_dir:
         from node.admin.grants import open_agency
@@ -116,7 +117,7 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path, passphras
     if agency_dir:
         from node.admin.renewal import ending_warnings
 
-        output.remark(*map(translated, ending_warnings(authority, now().date())))
+        output.remark(*ending_warnings(authority, now().date()))
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
     columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
@@ -138,12 +139,22 @@ def _no_role(_: Grant) -> tuple[None, None]:
 
 
 def _roles_of_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> RoleOf:
-    """Read school and role of the grants in the registrar's outbox."""
-    from node.admin.renewal import own_scopes
+    """Read school and role of the agency's grants."""
+    _, scopes = _unlock_with_scopes(agency, passphrase_file)
+    roles = {commitment: (scope.unit, scope.role) for commitment, scope in scopes.items()}
+    return lambda grant: roles.get(grant.scope, (None, None))
 
-    scopes = own_scopes(agency.outbox(_unlock_registrar(agency, passphrase_file)))
-    roles = {name: (scope.unit, scope.role) for name, scope in scopes.items()}
-    return lambda grant: roles.get((grant.key, grant.scope), (None, None))
+
+def _unlock_with_scopes(
+    agency: AgencyDirectory, passphrase_file: Path | None
+) -> tuple[SigningKey, Mapping[bytes, Scope]]:
+    """Return the registrar's key, and the content of the agency's grants by hash."""
+    from cli.terminal.agency_prompts import node_passphrase
+    from node.admin.renewal import read_scopes
+
+    passphrase = node_passphrase(agency.path, passphrase_file)
+    registrar = agency.unlock(passphrase)
+    return registrar, read_scopes(agency, registrar, passphrase)
 
 
 def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
@@ -315,7 +326,7 @@ def grant_command(
         valid_until,
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
-    _show_sent(sent, value, line)
+    _show_sent(agency, sent, value, line)
     if count_people(agency.outbox(registrar), unit) == 1:
         _advise_second_key(unit)
 
@@ -347,47 +358,56 @@ def renew_command(
 ) -> None:
     """Renew all grants of a school or of the agency, with the same roles and kinds.
 
-    Of a key's grants at a school, those that end last are renewed. Revoked keys are left out, and so are
-    grants that ended more than 30 days ago. First revoke the keys of staff who have left.
+    Of a key's grants at a school, those that end last are renewed. Revoked keys are left out, and so are void
+    grants, and grants that ended more than 30 days ago. First revoke the keys of staff who have left.
     """
-    from node.admin.grants import grant_key, open_agency
-    from node.admin.renewal import known_grants, renewable
+    from cli.terminal.agency_prompts import warn_of_ending_rights
+    from node.admin.grants import grant_keys, open_agency
+    from node.admin.renewal import known_grants, plan_renewal, unread_keys
 
     today = now().date()
     if until < today:
         raise Usage("--until {day} is in the past", until)
     agency = open_agency(agency_dir, url)
-    registrar = _unlock_registrar(agency, passphrase_file)
+    registrar, scopes = _unlock_with_scopes(agency, passphrase_file)
     with output.progress() as progress:
         authority = authority_at(agency.target.url, agency.target, progress)
-    grants = list(known_grants(authority, agency.outbox(registrar)))
-    if school and not any(grant.scope and grant.scope.unit == school for grant in grants):
-        raise Usage("you have granted no key for {unit}: pledger staff list shows the codes", repr(school))
-    due = renewable(grants, today, until)
-    chosen = [(grant, grant.scope) for grant in due if grant.scope and school in (None, grant.scope.unit)]
-    if chosen:
-        rows = [(grant.key.hex()[:16], scope.unit, scope.role, grant.last_day) for grant, scope in chosen]
+    grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
+    if school and not grants:
+        raise Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(school))
+    plan = plan_renewal(grants, today, until)
+    if plan.due:
+        rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
         table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
         check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
-    for grant, scope in chosen:
-        unnamed, first = replace(scope, about=None), max(today, grant.first_day)  # takes the newest name
-        grant_key(agency, registrar, grant.key, unnamed, now(), valid_from=first, valid_until=until).index()
-    _show_renewed([grant for grant, _ in chosen], due, until)
+    renewed = [replace(grant, first_day=max(today, grant.first_day), last_day=until) for grant in plan.due]
+    for start in range(0, len(renewed), RECORDS_PUBLIC_MAX):
+        sent = grant_keys(agency, registrar, renewed[start : start + RECORDS_PUBLIC_MAX], now())
+        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        sent.index()
+    _show_renewed(plan, unread_keys(authority, scopes, today, until), until)
+    warn_of_ending_rights(agency.path, today)
 
 
-def _show_renewed(renewed: Sequence[KnownGrant], due: Sequence[KnownGrant], until: datetime.date) -> None:
-    """Show the number of renewed grants, and the keys whose grants this registrar cannot read."""
-    rows = [
-        {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
-        for grant in renewed
-        if (scope := grant.scope)
+def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date) -> None:
+    """Show the number of renewed grants, and each grant that was not renewed, with the reason."""
+
+    def value_of(grant: StaffGrant) -> dict[str, Any]:
+        scope = grant.scope
+        return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
+
+    no_content = say("another registrar granted it, and your passphrase does not open the node's keys")
+    left_out = [
+        *(value_of(grant) | {"why": translated(why)} for grant, why in plan.left_out),
+        *({"key": key.hex(), "school": None, "role": None, "why": no_content} for key in unread),
     ]
-    readable = {grant.key for grant in due if grant.scope}
-    unknown = [grant.key.hex() for grant in due if grant.key not in readable]
+    rows = [(row["key"], row["school"] or "", row["role"] or "", row["why"]) for row in left_out]
+    table = Table(columns=headings(["key", "school", "role", "reason"]), rows=rows)
+    heading = say("Not renewed. If these rights are still needed: pledger staff grant")
     output.show(
-        {"until": until.isoformat(), "renewed": rows, "unknown": unknown},
-        say("grants renewed until {day}: {grants}", until, len(rows)),
-        *(say("not renewed, because another registrar granted it: {key}", key) for key in unknown),
+        {"until": until.isoformat(), "renewed": list(map(value_of, plan.due)), "left_out": left_out},
+        say("grants renewed until {day}: {grants}", until, len(plan.due)),
+        *(list[Part]([heading, table]) if rows else []),
     )
 
 
@@ -411,7 +431,7 @@ def revoke_command(
         if suspect is None
         else say("revoked; its entries from {suspect} on are marked suspect", suspect)
     )
-    _show_sent(sent, value, line)
+    _show_sent(agency, sent, value, line)
 
 
 def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
@@ -420,14 +440,17 @@ def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> 
     return agency.unlock(node_passphrase(agency.path, passphrase_file))
 
 
-def _show_sent(sent: SentEntry, value: dict[str, Any], line: str) -> None:
+def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], line: str) -> None:
     """Show where the log has a grant or revocation; else raise the error that stopped it."""
+    from cli.terminal.agency_prompts import warn_of_ending_rights
+
     output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
     index = sent.index()
     output.show(
         {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
         say("{line}; entry at index {index}", line, index),
     )
+    warn_of_ending_rights(agency.path, now().date())
 
 
 @command(

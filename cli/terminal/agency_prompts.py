@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import date
 from functools import partial
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from ledger.governance.events import Card
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
+from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.errors import Usage
 from pledger.i18n import say
@@ -45,6 +47,11 @@ def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bo
     """
     stored = None if passphrase_file else read_stored_passphrase(directory)
     return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new)
+
+
+def warn_of_ending_rights(directory: Path, today: date) -> None:
+    """Remind a registrar of the staff keys whose rights end soon."""
+    output.remark(*stored_ending_warnings(directory, today))
 
 
 def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | None) -> str | None:

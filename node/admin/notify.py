@@ -24,8 +24,10 @@ _ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin:/usr/sbin", "LANG": "C.UTF
 _ERROR_CHARS_MAX = 300
 
 
-def notify(directory: Path, findings: Sequence[HealthFinding], text: str) -> bool:
-    """Send ``text`` to the program, unless it knows these findings; return whether it was sent.
+def notify(
+    directory: Path, findings: Sequence[HealthFinding], text: str, reminders: Sequence[str] = ()
+) -> bool:
+    """Send ``text`` to the program, unless it knows these findings and reminders; return whether it was sent.
 
     A new program is always told, so that the operator sees it work. If the settings are damaged, the program
     from the last time is told. Raise `StoreError` if the program fails; the next call tries again.
@@ -34,7 +36,9 @@ def notify(directory: Path, findings: Sequence[HealthFinding], text: str) -> boo
     command = [] if last is None else last.command
     with contextlib.suppress(LedgerError):
         command = list(load_config(directory).notify)
-    new = NotifiedNote(command=command, findings=sorted(set(map(_identity, findings))))
+    new = NotifiedNote(
+        command=command, findings=sorted({*map(_identity, findings), *map(_digest, reminders)})
+    )
     if new == last or (last is None and not command):
         return False
     if command:
@@ -45,7 +49,11 @@ def notify(directory: Path, findings: Sequence[HealthFinding], text: str) -> boo
 
 def _identity(finding: HealthFinding) -> str:
     """Return a hash that stays the same while only ages, sizes and times in a finding change."""
-    return sha256(f"{finding.state} {re.sub('[0-9]+', '', finding.detail)}".encode()).hexdigest()
+    return _digest(f"{finding.state} {re.sub('[0-9]+', '', finding.detail)}")
+
+
+def _digest(text: str) -> str:
+    return sha256(text.encode()).hexdigest()
 
 
 def _run(command: Sequence[str], text: str, directory: Path) -> None:

@@ -1,90 +1,118 @@
-"""Finds the grants that end soon, and those that a registrar can renew.
+"""Finds the grants that end soon, and plans their renewal.
 
-The log has a grant's key and days, but school and role only as a hash. So a registrar can read and renew only
-the grants in the own outbox.
+The log has a grant's key and days, but school and role only as a hash. The registrar's outbox has the content
+of the own grants, and the node's database the content of all. Either counts only if it has the hash in the
+log.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from datetime import date
+from pathlib import Path
 
-from ledger.days import day_of
-from ledger.governance.authorization import Authority
-from ledger.governance.events import Grant, parse_governance, parse_scope, scope_commitment
+from ledger.crypto import SigningKey
+from ledger.days import day_number, day_of
+from ledger.errors import LedgerError
+from ledger.governance.authorization import Authority, last_day_without_gap, valid_grants
+from ledger.governance.events import parse_scope, scope_commitment
 from ledger.records.vocabulary import Scope
 from ledger.sentence import Sentence
-from pledger.workspace.outbox import Outbox
+from node.admin.grants import AgencyDirectory, StaffGrant
+from node.directory.config import load_config
+from node.service.health import open_files
+from node.service.upkeep import stored_scope_openings
 from pledger.workspace.own_rights import WARNING_DAYS, is_ending
 
 LATE_DAYS = 30
 """Days after its end in which a grant is still renewed. A substitute of last spring gets no rights back."""
 
+_TOO_OLD = Sentence("it ended more than {days} days ago", LATE_DAYS)
+_OUTLASTED = Sentence("another grant of this key at this school ends later")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KnownGrant:
-    """A grant in the log. ``scope`` is None if another registrar has signed the grant."""
+class RenewalPlan:
+    """The grants that end before a day, as far as no later grant gives the same rights."""
 
-    key: bytes
-    scope: Scope | None
-    first_day: date
-    last_day: date
+    due: Sequence[StaffGrant]
+    left_out: Sequence[tuple[StaffGrant, str]]
+    """The grants that are not renewed, each with the reason."""
 
 
-def own_scopes(outbox: Outbox) -> dict[tuple[bytes, bytes], Scope]:
-    """Return the content of the registrar's grants, by staff key and hash of the content.
+def read_scopes(agency: AgencyDirectory, registrar: SigningKey, passphrase: str) -> dict[bytes, Scope]:
+    """Return the content of grants by its hash.
 
-    The key is part of the name, because a thief of another registrar's key can repeat a hash for any key.
+    The grants of other registrars are among them if ``passphrase`` also opens the node's keys.
     """
-    scopes = dict[tuple[bytes, bytes], Scope]()
-    for stored in outbox.entries():
-        openings = {scope_commitment(opening): opening for opening in stored.submission.scopes}
-        for record in map(parse_governance, stored.submission.entry.bodies):
-            if isinstance(record, Grant):
-                scopes[record.key, record.scope] = parse_scope(openings[record.scope])
-    return scopes
+    openings = [
+        opening for stored in agency.outbox(registrar).entries() for opening in stored.submission.scopes
+    ]
+    with suppress(LedgerError):
+        openings += stored_scope_openings(load_config(agency.path), passphrase)
+    return {scope_commitment(opening): parse_scope(opening) for opening in openings}
 
 
-def known_grants(authority: Authority, outbox: Outbox) -> Iterator[KnownGrant]:
-    """Yield the grants of all keys that are not revoked, in the order in which each key got them."""
-    scopes = own_scopes(outbox)
-    for key in authority.grants:
-        for placed in () if key in authority.revoked else authority.grants[key]:
-            yield KnownGrant(
-                key=key,
-                scope=scopes.get((key, placed.grant.scope)),
-                first_day=day_of(placed.grant.valid_from),
-                last_day=day_of(placed.grant.valid_until),
-            )
+def known_grants(authority: Authority, scopes: Mapping[bytes, Scope]) -> list[StaffGrant]:
+    """Return the grants with known content in the order of the log, except the revoked and the void.
+
+    Each has the newest name of its school, so that a renewal brings no old name back.
+    """
+    placed = sorted(
+        (placed for key in authority.grants for placed in valid_grants(authority, key)),
+        key=lambda placed: placed.place,
+    )
+    opened = [(one.grant, scopes[one.grant.scope]) for one in placed if one.grant.scope in scopes]
+    names = {scope.unit: scope.about for _, scope in opened if scope.about}
+    return [
+        StaffGrant(
+            key=grant.key,
+            scope=replace(scope, about=names.get(scope.unit)),
+            first_day=day_of(grant.valid_from),
+            last_day=day_of(grant.valid_until),
+        )
+        for grant, scope in opened
+        if grant.key not in authority.revoked
+    ]
 
 
-def renewable(grants: Sequence[KnownGrant], today: date, until: date) -> list[KnownGrant]:
-    """Return the grants to renew: for each key and school those that end last, if that is before ``until``.
+def unread_keys(authority: Authority, scopes: Mapping[bytes, Scope], today: date, until: date) -> list[bytes]:
+    """Return the keys whose last grant would be renewed, if its content were known."""
+    days = range(day_number(today) - LATE_DAYS, day_number(until))
+    return [
+        key
+        for key in authority.grants
+        if key not in authority.revoked and (grants := [one.grant for one in valid_grants(authority, key)])
+        if (last_day := max(grant.valid_until for grant in grants)) in days
+        if any(grant.valid_until == last_day and grant.scope not in scopes for grant in grants)
+    ]
+
+
+def plan_renewal(grants: Iterable[StaffGrant], today: date, until: date) -> RenewalPlan:
+    """Choose the grants to renew: for each key and school those that end last, if that is before ``until``.
 
     An earlier role of a key does not come back, and neither does a grant that ended long ago.
     """
-    last_days = dict[tuple[bytes, str], date]()
-    for grant in grants:
-        place = grant.key, _unit_of(grant)
-        last_days[place] = max(grant.last_day, last_days.get(place, date.min))
-    due = dict[object, KnownGrant]()
-    for grant in grants:
-        is_newest = grant.last_day == last_days[grant.key, _unit_of(grant)]
+    by_end = sorted(grants, key=lambda grant: grant.last_day)
+    last_days = {(grant.key, grant.scope.unit): grant.last_day for grant in by_end}
+    different = {(grant.key, grant.scope): grant for grant in by_end}
+    due, left_out = list[StaffGrant](), list[tuple[StaffGrant, str]]()
+    for grant in (grant for grant in different.values() if grant.last_day < until):
+        is_last = grant.last_day == last_days[grant.key, grant.scope.unit]
         is_recent = (today - grant.last_day).days <= LATE_DAYS
-        if is_newest and is_recent and grant.last_day < until:
-            due[grant.key, grant.scope and (grant.scope.unit, grant.scope.role, grant.scope.kinds)] = grant
-    return list(due.values())
-
-
-def _unit_of(grant: KnownGrant) -> str:
-    return grant.scope.unit if grant.scope else ""
+        if is_last and is_recent:
+            due.append(grant)
+        elif is_last or is_recent:  # an earlier role that ended long ago is not worth a line
+            left_out.append((grant, _TOO_OLD if is_last else _OUTLASTED))
+    return RenewalPlan(due=due, left_out=left_out)
 
 
 def ending_warnings(authority: Authority, today: date) -> list[str]:
     """Return a warning if the rights of some keys end within `WARNING_DAYS`. Needs only the public log."""
     last_days = (
-        day_of(max(placed.grant.valid_until for placed in authority.grants[key]))
+        day_of(last_day_without_gap((one.grant for one in valid_grants(authority, key)), day_number(today)))
         for key in authority.grants
         if key not in authority.revoked
     )
@@ -100,3 +128,10 @@ def ending_warnings(authority: Authority, today: date) -> list[str]:
             min(ending).isoformat(),
         )
     ]
+
+
+def stored_ending_warnings(directory: Path, today: date) -> list[str]:
+    """Return the `ending_warnings` from a node's database; none if that cannot be read."""
+    with suppress(LedgerError), open_files(load_config(directory)) as files:
+        return ending_warnings(files.state.authority, today)
+    return []

@@ -20,6 +20,8 @@ from node.service.health import SECONDS_IN_DAY, HealthFinding, make_finding
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store.connect import open_read_only
 from node.store.database import Damaged, Database
+from node.store.datakeys import KeyStore
+from node.store.records import read_scope_openings
 from node.store.scrub import read_only_scrub
 from node.store.wrapping_keys import WrappingKeys
 from pledger.base.keyfile import read_key_file
@@ -82,6 +84,13 @@ def sample_findings(config: Config, passphrase: str | None) -> list[HealthFindin
     except StoreError:
         pass  # `node.service.health` reports a database that is missing or cannot be reached
     return []
+
+
+def stored_scope_openings(config: Config, passphrase: str) -> list[bytes]:
+    """Decrypt the openings of all grants that the node has; raise a `LedgerError` if its keys do not open."""
+    wrapping = _wrapping_keys(config, passphrase)
+    with _open_databases(config) as (log, keys):
+        return read_scope_openings(log, KeyStore(keys, wrapping, os.urandom, is_read_only=True))
 
 
 def _wrapping_keys(config: Config, passphrase: str) -> WrappingKeys:

@@ -33,8 +33,8 @@ def note_own_rights(session: Session, keys: Iterable[StaffKey]) -> None:
 
 
 def last_day_of(rights: Iterable[StaffKey]) -> date | None:
-    """Return the last day on which any of the rights is in force; None without rights."""
-    return max((day_of(right.until) for right in rights), default=None)
+    """Return the last day of the rights and their renewals; None without rights."""
+    return max((day_of(right.renewed_until) for right in rights), default=None)
 
 
 def is_ending(last_day: date | None, today: date) -> bool:

@@ -384,7 +384,7 @@ def test_three_school_years(
             saved = [[row[name] for name in lines[0]] for row in life.download(clerk, topic)]
             assert sorted(saved) == sorted([*line.values()] for line in lines), topic
         assert life.download(teacher, "achievements") == life.download(teacher, "attendance") == []
-        assert len(life.download(teacher, "marks")) == len(school.given["marks"])
+        assert len(life.download(teacher, "marks")) == YEARS * CLASS_SIZE, "only those that she typed"
 
     dossier = tmp_path / "dossier.zip"
     say("export", "--from", agency.url, "-o", dossier)

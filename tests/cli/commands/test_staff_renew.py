@@ -8,10 +8,13 @@ from pathlib import Path
 import pytest
 
 from cli.terminal.options import now
+from ledger.days import day_number
+from node.service.folder import NODE_KEY_FILE
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.clerks import NOTICE, ROSTER, Clerk, clerk_of, grant
+from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.operator_commands import say
+from tests.support.operator_commands import ask, say
 from tests.support.registrars import Registrar
 
 pytestmark = pytest.mark.slow
@@ -42,7 +45,14 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
         examined = say("node", "doctor", "--dir", directory, code=None)
         return ["rights end" in text for text in (first_page(office), listed, examined)]
 
+    def is_notified() -> bool:
+        return bool(ask("node", "doctor", "--notify", "--dir", directory, code=None)["notified"])
+
+    new_clerk.agency.change_config("notify = []", 'notify = ["true"]')
+    assert is_notified() and not is_notified()
     registrar.grant(new_clerk, in_days(20))
+    assert is_notified() and not is_notified()
+    assert "rights end" in say("staff", "revoke", key("gone").public_key.hex(), "--agency-dir", directory)
     with unlocked_office(new_clerk.home) as office:
         assert warnings() == [True] * 3
         assert len(registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"]) == 1
@@ -65,10 +75,28 @@ def test_a_renewal_keeps_to_its_school_and_skips_revoked_keys(
         assert (row["key"], row["school"], row["role"]) == (teacher.key, "school-1", "subject_teacher")
 
 
-def test_a_grant_that_the_registrar_cannot_read_is_named(registrar: Registrar, new_clerk: Clerk) -> None:
-    grant(new_clerk.agency, "clerk", until=(in_days(5) - date(1970, 1, 1)).days)
-    answer = registrar.staff("renew", "--until", in_days(365), "--yes")
-    assert (answer["renewed"], answer["unknown"]) == ([], [new_clerk.key])
+def test_a_grant_that_begins_when_the_last_one_ends_silences_the_office(
+    registrar: Registrar, new_clerk: Clerk
+) -> None:
+    registrar.grant(new_clerk, in_days(20))
+    rights = ("--role", "clerk", "--kinds", "all", "--school", "school-1")
+    registrar.staff("grant", new_clerk.key, *rights, "--from", in_days(21), "--until", in_days(400))
+    with unlocked_office(new_clerk.home) as office:
+        assert "rights end" not in first_page(office)
+
+
+def test_all_grants_from_another_computer_are_renewed(registrar: Registrar, agency: Agency) -> None:
+    """They are in no outbox here, and more than one entry can hold. Without the node's keys they are
+    named."""
+    grant(agency, *(f"teacher {n}" for n in range(17)), until=day_number(in_days(5)), role="class_teacher")
+    keys, renew = agency.directory / NODE_KEY_FILE, ("renew", "--until", in_days(365), "--yes")
+    aside = keys.rename(keys.with_suffix(".aside"))
+    answer = registrar.staff(*renew)
+    assert (len(answer["renewed"]), len(answer["left_out"])) == (0, 17)
+    aside.rename(keys)
+    answer = registrar.staff(*renew)
+    assert ([row["role"] for row in answer["renewed"]], answer["left_out"]) == (["class_teacher"] * 17, [])
+    assert registrar.staff(*renew)["renewed"] == []
 
 
 def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, new_clerk: Clerk) -> None:
@@ -78,3 +106,5 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
         office.fill("Class", "7а")
         text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, name="Лужайкин Савва")
     assert "Your rights have ended." in text and "author.late" not in text
+    typed = new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes", code=None)
+    assert "your grant has ended: have the registrar" in " ".join(typed.output.split())
