@@ -6,9 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
-import sysconfig
 import tarfile
-import time
 import venv
 import zipfile
 from pathlib import Path
@@ -16,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from ledger.tlog.note import format_vkey, verifier_of
+from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
@@ -94,7 +93,10 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, installed: Pa
     run(
         pledger, "agency", "new", "district", "--title", "district", *words, "--dir", "district", cwd=tmp_path
     )
-    assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == wheel.name.split("-")[1]
+    assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == VERSION
+    assert (
+        wheel.name.split("-")[1] == VERSION and run(pledger, "--version", cwd=tmp_path).split()[-1] == VERSION
+    )
     run(python, "-c", "from cli.main import pledger; list(pledger.commands.values())", cwd=tmp_path)
     assert "Реестр достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)
 
@@ -131,24 +133,6 @@ def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
         )
     assert "accepted" in run("pledger", "outbox", "list", cwd=program)
     assert "--dir" in run(python, "-m", "pledger", "node", "run", "--help", cwd=program)
-
-
-def test_a_newer_build_takes_the_place_of_an_older_one_and_the_other_way_round(
-    built: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """By pip's own rules; a node goes on with its data each time, and says which build it is."""
-    monkeypatch.setenv("SOURCE_DATE_EPOCH", str(int(time.time()) + 86_400))
-    run(sys.executable, "-m", "build", "--wheel", "--outdir", tmp_path, cwd=built / "source")
-    [older], [newer] = built.glob("*.whl"), tmp_path.glob("*.whl")
-    venv.create(tmp_path / "venv", symlinks=True)
-    [packages] = (tmp_path / "venv").glob("lib/*/site-packages")
-    (packages / "needed.pth").write_text(sysconfig.get_path("purelib"))  # what pledger rests on
-    agency, versions = founded(tmp_path)["district"], []
-    for wheel in (older, newer, older):
-        install(tmp_path / "venv", "--upgrade", "--no-deps", "--no-index", wheel)
-        versions.append(version_of(tmp_path / "venv/bin/pledger", agency))
-    assert versions == [wheel.name.split("-")[1] for wheel in (older, newer, older)]
-    assert len(set(versions)) == 2
 
 
 def version_of(program: Path, agency: Agency) -> str:

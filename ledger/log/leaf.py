@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ledger import codec
-from ledger.errors import Malformed, Violation
+from ledger.errors import UNKNOWN_FORMAT, Malformed, Violation
 from ledger.records.entry import Entry, Header, entry_of, public_hash, records_root
 from ledger.rules import violation
 from ledger.tlog import merkle
@@ -68,7 +68,7 @@ def parse_leaf(raw: bytes) -> Leaf:
         raise Malformed("a leaf is an array of six: version, prev, hour, header, signature, bodies")
     version, prev, hour, *entry = value
     if version != VERSION:
-        raise Malformed("leaf version {version}, only {known} is known", version, VERSION)
+        raise Malformed(UNKNOWN_FORMAT, version)
     return _checked_leaf(raw, prev, hour, entry_of(entry))
 
 

@@ -19,7 +19,7 @@ from functools import cached_property
 
 from ledger import codec
 from ledger.crypto import KEY_BYTES, SIGNATURE_BYTES, SignedMessage, Signer
-from ledger.errors import Malformed
+from ledger.errors import UNKNOWN_FORMAT, Malformed
 from ledger.origin import check_name
 from ledger.records.record import Record, padding_hashes
 from ledger.tlog import merkle
@@ -107,7 +107,7 @@ def parse_header(raw: bytes) -> Header:
         )
     version, ledger_id, agency, author, day, audience, count, root = value
     if version != VERSION:
-        raise Malformed("header version {version}, only {known} is known", version, VERSION)
+        raise Malformed(UNKNOWN_FORMAT, version)
     if (len(ledger_id), len(author), len(root)) != (32, KEY_BYTES, 32):
         raise Malformed("ledger id, author key and root have 32 bytes each")
     if day > DAY_MAX:

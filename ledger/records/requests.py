@@ -18,7 +18,7 @@ from typing import Any
 from ledger import codec
 from ledger.crypto import KEY_BYTES, check_signature
 from ledger.days import day_of
-from ledger.errors import Malformed
+from ledger.errors import UNKNOWN_FORMAT, Malformed
 from ledger.origin import check_name
 from ledger.records.entry import check_signature_length
 from ledger.records.record import Record
@@ -87,7 +87,7 @@ def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES
                 "a request is an array of eight: version, ledger, agency, key, nonce, time, action, arguments"
             )
     if version != VERSION:
-        raise Malformed("request version {version}, only {known} is known", version, VERSION)
+        raise Malformed(UNKNOWN_FORMAT, version)
     if (len(ledger_id), len(key), len(nonce)) != (32, KEY_BYTES, NONCE_BYTES):
         raise Malformed("ledger id and key have 32 bytes each, a nonce 16")
     return Envelope(

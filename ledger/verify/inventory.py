@@ -28,7 +28,7 @@ from typing import Literal
 from ledger import codec
 from ledger.crypto import Signer, is_signature
 from ledger.days import day_of
-from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.errors import UNKNOWN_FORMAT, LedgerError, Malformed, VerificationError
 from ledger.json_reader import Json, parse_json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
@@ -128,7 +128,7 @@ def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
         )
     version, ledger_id, agency, request_id, size, log_root, count, root = value
     if version != VERSION:
-        raise Malformed("inventory version {version}, only {known} is known", version, VERSION)
+        raise Malformed(UNKNOWN_FORMAT, version)
     if {len(part) for part in (ledger_id, request_id, log_root, root)} != {HASH_BYTES}:
         raise Malformed("ledger id, request id and roots have 32 bytes each")
     return Inventory(

@@ -2,7 +2,7 @@ r"""Writes and reads the file of a backup.
 
 ::
 
-    "pledger backup 2\n"
+    "pledger/node-backup/v1\n"
     number of the key in keys/data.key that encrypts the file's own key (8 bytes)
     the file's own key, encrypted (72 bytes)
     header, then pieces, of an encrypted stream (``ledger.crypto.StreamLock``)
@@ -27,9 +27,16 @@ from ledger.crypto import KEY_BYTES, NONCE_BYTES, STREAM_HEADER_BYTES, STREAM_OV
 from ledger.errors import Malformed, StoreError
 from node.store.wrapping_keys import WrappingKeys
 from pledger.base import system
-from pledger.base.files import disk_errors, make_folder, read_backwards, remove_files, write_stream
+from pledger.base.files import (
+    disk_errors,
+    has_first_line,
+    make_folder,
+    read_backwards,
+    remove_files,
+    write_stream,
+)
 
-_MAGIC = b"pledger backup 2\n"
+_MAGIC = b"pledger/node-backup/v1\n"
 _NUMBER_BYTES = 8
 _LOCKED_KEY_BYTES = NONCE_BYTES + 16 + KEY_BYTES
 _PIECE_BYTES = 1 << 20
@@ -164,8 +171,8 @@ class _DecryptingReader:
 
     def __init__(self, stream: BinaryIO, name: Path, wrapping: WrappingKeys) -> None:
         """Read a backup's header; raise `Malformed` for another file, `StoreError` if the keys do not fit."""
-        if stream.read(len(_MAGIC)) != _MAGIC:
-            raise Malformed("{path} is not a backup of this version of pledger", name)
+        if not has_first_line(stream, _MAGIC, name):
+            raise Malformed("{path} is not a backup of a node", name)
         number = int.from_bytes(stream.read(_NUMBER_BYTES))
         key = wrapping.key(number)
         if number > wrapping.newest:

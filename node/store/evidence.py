@@ -20,17 +20,11 @@ SCHEMA = Schema(
     part="evidence",
     steps=(
         (
-            "CREATE TABLE evidence (origin TEXT NOT NULL, piece BLOB NOT NULL, "
-            "PRIMARY KEY (origin, piece)) WITHOUT ROWID",
+            # A piece may be too long for a primary key in PostgreSQL.
+            "CREATE TABLE evidence (origin TEXT NOT NULL, piece BLOB NOT NULL)",
+            "CREATE INDEX evidence_by_origin ON evidence (origin)",
             "CREATE TABLE unexplained (origin TEXT NOT NULL, size INTEGER NOT NULL, root BLOB NOT NULL, "
             "note BLOB NOT NULL, PRIMARY KEY (origin, size, root)) WITHOUT ROWID",
-        ),
-        (  # a piece may be too long for a primary key in PostgreSQL
-            "CREATE TABLE piece (origin TEXT NOT NULL, piece BLOB NOT NULL)",
-            "INSERT INTO piece SELECT origin, piece FROM evidence",
-            "DROP TABLE evidence",
-            "ALTER TABLE piece RENAME TO evidence",
-            "CREATE INDEX evidence_by_origin ON evidence (origin)",
         ),
     ),
 )

@@ -67,7 +67,7 @@ _OWN_TABLES = (
     "INSERT INTO writer (id, turn) VALUES (1, 0) ON CONFLICT (id) DO NOTHING",
     "CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS "
     "$$ BEGIN RAISE EXCEPTION 'what stands in % is never taken back', TG_TABLE_NAME; END $$",
-    "CREATE TABLE schema_version (part TEXT PRIMARY KEY, version BIGINT NOT NULL)",
+    "CREATE TABLE store_version (part TEXT PRIMARY KEY, version BIGINT NOT NULL)",
 )
 """Statements for a new database. The last table exists only if all statements succeeded."""
 _MADE = (errors.DuplicateTable, errors.DuplicateColumn, errors.DuplicateObject, errors.UniqueViolation)
@@ -123,7 +123,7 @@ class PostgresDatabase(Database):
         try:
             database._run("SET default_transaction_read_only = on")
             database._run("SET idle_in_transaction_session_timeout = 0")  # a reader blocks no other process
-            if not database._has_table("schema_version"):
+            if "store_version" not in database._table_names():
                 raise StoreError("{path}: no node has written here yet", address)
             database.check_versions(schemas)
         except BaseException:
@@ -140,7 +140,7 @@ class PostgresDatabase(Database):
         database = cls.__new__(cls)
         database._connect(address)
         with contextlib.closing(database):
-            return database._has_table("schema_version")
+            return "store_version" in database._table_names()
 
     def close(self) -> None:
         """Close the connection."""
@@ -294,19 +294,20 @@ class PostgresDatabase(Database):
             self.path,
         )
 
-    def _has_table(self, like: str) -> bool:
-        """Return whether there is a table with a name that matches the pattern ``like``."""
-        sql = "SELECT 1 FROM pg_tables WHERE schemaname = current_schema() AND tablename LIKE ? LIMIT 1"
-        return self.row(sql, (like,)) is not None
+    def _table_names(self) -> set[str]:
+        """Return the names of all tables."""
+        rows = self.rows("SELECT tablename FROM pg_tables WHERE schemaname = current_schema()")
+        return {name for (name,) in rows}
 
     def _prepare(self, schemas: Sequence[Schema]) -> None:
         """Create the tables, or bring them up to date.
 
         Raise `StoreError` if another program owns the database.
         """
-        if not self._has_table("schema_version"):
-            if self._has_table("%") and not self._has_table("writer"):
-                raise StoreError("{path}: a database of another program: check the path", self.path)
+        names = self._table_names()
+        if "store_version" not in names:
+            if names - {"writer"}:
+                raise self._foreign_error()
             for statement in _OWN_TABLES:
                 self._run_or_pass(statement, _MADE)
         self.migrate(schemas)

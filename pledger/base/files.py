@@ -28,7 +28,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Any, BinaryIO
 
-from ledger.errors import Conflict, Malformed, StoreError
+from ledger.errors import Conflict, LaterVersion, Malformed, StoreError
 from ledger.sentence import Sentence
 from pledger.base import system
 
@@ -309,3 +309,16 @@ def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
     except BaseException:
         system.remove(scratch)
         raise
+
+
+def has_first_line(stream: BinaryIO, line: bytes, path: Path) -> bool:
+    """Read a file's first line, and return whether it is ``line``, which has the form ``NAME/vNUMBER``.
+
+    Raises `LaterVersion` for the same name with a higher number.
+    """
+    name, _, known = line.strip().rpartition(b"/v")
+    found = stream.readline(2 * len(line))
+    found_name, _, number = found.strip().rpartition(b"/v")
+    if found_name == name and number.isdigit() and int(number) > int(known):
+        raise LaterVersion(path, f"{int(number)} > {int(known)}")
+    return found == line

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import cache
-from importlib.metadata import version
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING
 
 from ledger import crypto
@@ -31,7 +31,7 @@ from ledger.verify.fast_path import (
     judge_plain_leaves,
 )
 from pledger.base.system import CORES
-from pledger.base.version import PACKAGE, VERSION
+from pledger.base.version import VERSION
 
 CHUNK = 32
 """Signatures that a thread checks at a time. They take 2 ms, far more than passing them to the thread."""
@@ -139,7 +139,7 @@ def _check_workers(client: Client, address: str) -> None:
 
     Otherwise the worker would end at its first bundle, without any message.
     """
-    versions = client.run(version, PACKAGE, on_error="return")
+    versions = client.run(resolve_name, "pledger.base.version:VERSION", on_error="return")
     if not versions:
         raise MissingData("the Dask scheduler at {address} has no workers", address)
     for worker, answer in versions.items():

@@ -148,6 +148,7 @@ def decode_head_list(data: bytes) -> HeadList:
     """
     # the row of an empty log may have only ten bytes, and counts as eleven values
     value = codec.decode(data, bytes_max=HEAD_LIST_BYTES_MAX, item_bytes=8, values_free=12 * ROWS_MAX)
+    codec.check_version(value, FORMAT)
     answer = typed(_Answer, value, Sentence("not a head list of format 1"))
     head_list = HeadList(
         ledger_id=answer.ledger_id,

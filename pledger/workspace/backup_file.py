@@ -22,6 +22,7 @@ from typing import BinaryIO, Literal, TypeAlias
 from ledger import crypto
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed, VerificationError
+from pledger.base.files import has_first_line
 
 SUFFIX = ".pledger-backup"
 PIECE_BYTES = 1024 * 1024
@@ -63,8 +64,8 @@ class BackupReader:
         """Read the beginning, up to the key file."""
         self._stream = stream
         self.path = path
-        if stream.read(len(_MAGIC)) != _MAGIC:
-            raise Malformed("{path} is not a backup of this version of pledger", path)
+        if not has_first_line(stream, _MAGIC, path):
+            raise Malformed("{path} is not a backup of a workspace", path)
         self._salt = stream.read(_SALT_BYTES)
         self.key_file = self._read_piece()
 

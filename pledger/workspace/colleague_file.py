@@ -145,7 +145,8 @@ def _parse_signed(data: bytes) -> tuple[bytes, bytes, bytes]:
     if not codec.is_array(value, bytes, bytes):
         raise Malformed("this is not a colleague's file")
     signed = codec.decode(value[0], bytes_max=BYTES_MAX)
-    if not codec.is_array(signed, int, bytes, bytes, bytes) or signed[0] != VERSION:
-        raise Malformed("this is not a colleague's file, or it is from another version of pledger")
+    codec.check_version(signed, VERSION)
+    if not codec.is_array(signed, int, bytes, bytes, bytes):
+        raise Malformed("this is not a colleague's file")
     crypto.check_signature(signed[1], _DOMAIN + value[0], value[1])
     return signed[1], signed[2], signed[3]

@@ -65,13 +65,13 @@ def test_an_upgrade_that_refuses_anything_changes_nothing(agency: Agency) -> Non
         assert has_its_records(agency)
     with newer_version():
         assert has_its_records(agency)
-    with pytest.raises(LedgerError, match="newer pledger"):
+    with pytest.raises(LedgerError, match="upgrade this program"):
         agency.node()
 
 
-def test_a_key_database_that_is_too_old_stops_the_upgrade_of_the_log(agency: Agency) -> None:
-    with newer_version(), pytest.MonkeyPatch.context() as patch:
-        patch.setattr(upgrade, "KEY_SCHEMAS", (replace(upgrade.KEY_SCHEMAS[0], dropped=99),))
-        with pytest.raises(LedgerError, match="older pledger"):
-            agency.node()
-    assert has_its_records(agency)
+def test_a_database_with_a_store_of_a_later_version_is_refused(agency: Agency) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(upgrade, "KEY_SCHEMAS", (*upgrade.KEY_SCHEMAS, Schema(part="new", steps=((),))))
+        assert has_its_records(agency)
+    with newer_version(), pytest.raises(LedgerError, match=r"\(new\): upgrade this program"):
+        agency.node()

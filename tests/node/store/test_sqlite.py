@@ -220,7 +220,7 @@ def test_a_step_that_fails_leaves_the_older_version(database: SqliteDatabase) ->
 
 def test_a_file_written_by_a_newer_program_is_refused(database: SqliteDatabase) -> None:
     database.close()
-    with pytest.raises(StoreError, match="newer pledger"):
+    with pytest.raises(StoreError, match="upgrade this program"):
         SqliteDatabase(database.path, [Schema(part="notes", steps=())])
 
 
@@ -248,14 +248,3 @@ def test_batches_cover_all_values_once() -> None:
     assert [value for _, part in parts for value in part] == values
     assert all(marks.count("?") == len(part) <= 500 for marks, part in parts)
     assert list(batches([])) == []
-
-
-def test_a_file_of_a_version_given_up_is_refused(tmp_path: Path) -> None:
-    path = tmp_path / "x.db"
-    with SqliteDatabase(path, [Schema(part="p", steps=(("CREATE TABLE t (a)",),))]):
-        pass
-    later = Schema(part="p", steps=(("CREATE TABLE t (b)",),), dropped=1)
-    with pytest.raises(StoreError, match="written by an older pledger"):
-        SqliteDatabase(path, [later])
-    with SqliteDatabase(tmp_path / "y.db", [later]) as new:
-        assert new.rows("SELECT version FROM schema_version") == [(2,)]

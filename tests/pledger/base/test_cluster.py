@@ -77,6 +77,6 @@ def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> 
             pass
         cluster.scale(1)
         cluster.wait_for_workers(1)
-        monkeypatch.setattr("pledger.base.workers.version", lambda _: str(os.getpid()))
+        monkeypatch.setattr("pledger.base.workers.VERSION", "0.0.1")
         with pytest.raises(LedgerError, match="has no pledger"), judging_on(cluster.scheduler_address):
             pass

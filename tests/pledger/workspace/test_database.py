@@ -64,8 +64,8 @@ def test_a_deleted_row_leaves_file_and_journal(path: Path) -> None:
 def test_a_damaged_file_is_named_and_left_as_it_is(path: Path) -> None:
     store(path, "text")
     whole = path.read_bytes()
-    newer = whole[:60] + (99).to_bytes(4) + whole[64:]  # the place of user_version
-    for data in (b"", b"no database" * 20, whole[: len(whole) // 2], whole[:100].ljust(len(whole)), newer):
+    foreign = whole[:68] + bytes(4) + whole[72:]  # the place of application_id
+    for data in (b"", b"no database" * 20, whole[: len(whole) // 2], whole[:100].ljust(len(whole)), foreign):
         path.write_bytes(data)
         with pytest.raises(StoreError, match=r"workspace\.db is damaged.*backup.*colleague"):
             stored(path)
