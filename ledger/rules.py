@@ -243,7 +243,7 @@ _TABLE: tuple[
         "author",
         "the family has not authorised this key",
     ),
-    ("record.basis", "record", Refused, "author", "no legal act or consent in force supports the record"),
+    ("record.basis", "record", Refused, "author", "the record names another legal act than its kind"),
     (
         "record.supersedes",
         "record",

@@ -198,7 +198,6 @@ def _erase(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Request
                 "type": "erase",
                 "received_on": asked.day.isoformat(),
                 "deadline": (asked.day + datetime.timedelta(days=DAYS_TO_ERASE)).isoformat(),
-                "state": "open",
                 "kinds": kinds,
             }
             return RequestedRecord("request", fields | ({"period": period} if period else {}))

@@ -37,18 +37,15 @@ PURPOSES = (
     "admission",
     "scholarship",
     "sport_registration",
-    "inspection",
 )
 """Purposes for which a person may read or write records."""
 
 FORBIDDEN_PURPOSES = ("profiling", "rating", "training", "advertising")
 """Purposes that are refused, also as a part of another word (``ai_training``)."""
 
-OUTSIDE_ROLES = ("guardian", "pupil", "auditor")
-"""Roles that may read private records but never write them."""
 
-KEY_ROLES = ("registrar", "root")
-"""Roles of agency keys that write only public records."""
+FAMILY_ROLES = ("guardian", "pupil")
+"""Both roles read every kind, so that no official sees more than the family."""
 
 FEED = "feed"
 """Role of a key with which a program signs what the school's own journal says. No person watches it."""
@@ -61,19 +58,14 @@ ROLES = (
     "coach",
     "course_teacher",
     "examiner",
-    "break_glass",
     FEED,
     "system",
-    *KEY_ROLES,
-    *OUTSIDE_ROLES,
+    *FAMILY_ROLES,
 )
 
-FAMILY_ROLES = ("guardian", "pupil")
-"""Both roles read every kind, so that no official sees more than the family."""
 
-BASES = ("law", "notice", "consent")
-"""``law``: always allowed. ``notice``: unless the family declined. ``consent``: while a consent is in
-force."""
+BASES = ("law", "notice")
+"""``law``: always allowed. ``notice``: unless the family declined."""
 
 MISFILED = "misfiled"
 """Reason for a record of the wrong child: its content is destroyed when a colleague confirms the
@@ -169,7 +161,7 @@ def take_writers(value: Json, path: str, roles: Sequence[str], purposes: Sequenc
     """
     pairs = _take_pairs(value, path, roles, purposes)
     for role, _ in pairs:
-        if role in OUTSIDE_ROLES or role in KEY_ROLES:
+        if role in FAMILY_ROLES:
             raise Malformed(
                 "{path}: {role} cannot write private records, only staff and the node can", path, role
             )

@@ -12,7 +12,7 @@ from ledger.governance.authorization import Author
 from ledger.records.access import Reader
 from ledger.records.record import PSEUDONYM_BYTES, Record
 from ledger.records.record_types import is_withdrawal, is_written_by_staff
-from ledger.records.rights import is_kept_by, may_read_portfolios
+from ledger.records.rights import is_kept_by, is_person
 from ledger.records.vocabulary import PURPOSES
 from node.records.read import ACCESS, RecordAccess
 from pledger.protocol.signed_request import SignedRequest
@@ -28,7 +28,7 @@ def show_portfolio(
     """
     match asked.arguments:
         case {"pseudonym": bytes(pseudonym), **rest} if not rest and len(pseudonym) == PSEUDONYM_BYTES:
-            scopes = list(filter(may_read_portfolios, access.admission().scopes_of(author)))
+            scopes = list(filter(is_person, access.admission().scopes_of(author)))
         case _:
             return None
     keeping = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]

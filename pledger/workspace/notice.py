@@ -40,7 +40,6 @@ _OF_THE_FAMILY = ("notice", "family_key", "alias", "reply")
 _BASES = {
     "law": Sentence("A law requires these records, so you cannot refuse them:"),
     "notice": Sentence("These records are made unless you say no:"),
-    "consent": Sentence("These records are made only with your consent:"),
 }
 _RIGHTS = (
     Sentence(

@@ -42,7 +42,7 @@ REASONS = ("wrong_fact", "wrong_child", "outdated", "unlawful")
 """The reasons for an objection, copied here so that ``--help`` need not read the record schema."""
 ENDED = {"lost": "decision_changed", "renamed": "decision_changed", "court": "court"}
 """Why a slip ends: the typed word, and the word in the record."""
-OUTSIDE = tuple(purpose for purpose in PURPOSES if purpose not in ("teaching", "portfolio", "inspection"))
+OUTSIDE = tuple(purpose for purpose in PURPOSES if purpose not in ("teaching", "portfolio"))
 """The purposes for which another agency may read records."""
 GIVE = Sentence(
     "Give this number to the staff of {agency}, and to nobody else: {number}. They type: pledger portfolio "

@@ -9,13 +9,12 @@ import pytest
 
 from ledger.forks.repair import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
 from ledger.records.family import OPEN_DOMAIN
-from ledger.records.portfolio import add, portfolio_records
+from ledger.records.portfolio import add, consent_fault, portfolio_records
 from ledger.records.record import Record, make_record
 from ledger.records.requests import request_value, slip_of
 from ledger.records.rights import SLIP_DOMAIN
 from tests.ledger.records.test_portfolio import (
     CLERK,
-    DAY,
     SYSTEM,
     GrowingPortfolio,
     consent,
@@ -23,11 +22,10 @@ from tests.ledger.records.test_portfolio import (
     newcomer,
     pupil,
     staff,
-    under,
     withdrawal,
 )
 from tests.support.attacks import covers
-from tests.support.memory_ledger import asked_by, family, key, record
+from tests.support.memory_ledger import DAY, asked_by, family, key, record
 
 
 def two_branches(*shared: Record) -> tuple[GrowingPortfolio, GrowingPortfolio]:
@@ -100,7 +98,7 @@ def test_a_record_that_is_valid_only_after_the_move_stands() -> None:
 
 def test_a_request_of_another_form_is_refused_wherever_it_stands() -> None:
     """A thief of a node's keys wrote the request on a branch; the portfolio must stay readable."""
-    fields = {"type": "erase", "received_on": "2026-10-01", "deadline": "2026-10-08", "state": "open"}
+    fields = {"type": "erase", "received_on": "2026-10-01", "deadline": "2026-10-08"}
     kept, closed = two_branches()
     one = record("request", number=5, **fields, kinds=["subject_result"])
     one = make_record(
@@ -126,8 +124,7 @@ def test_a_withdrawn_consent_stays_withdrawn_whatever_becomes_of_the_entry() -> 
             kept.portfolio = add_rejected(kept.portfolio, stop, first(closed, SYSTEM))
         else:
             assert moved(kept, stop, first(closed, SYSTEM), replace(CLERK, scopes=())) == ["record.displaced"]
-        names = [violation.rule.name for violation in kept.judge(under(given, number=9))]
-        assert names == ["record.basis"]
+        assert "withdrawn" in consent_fault(kept.portfolio, given.hash, DAY)
 
 
 def test_a_withdrawal_ends_its_record_even_if_its_entry_is_rejected() -> None:
@@ -139,7 +136,7 @@ def test_a_withdrawal_ends_its_record_even_if_its_entry_is_rejected() -> None:
 
 
 RESTRICTION = {"scope": "showing", "from": "2026-09-04"}
-ERASURE = {"type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11", "state": "open"}
+ERASURE = {"type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 
 from ledger.errors import Violation
 from ledger.log.leaf import HOUR_MAX
-from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
+from ledger.records.portfolio import Portfolio, RecordAuthor, add, consent_fault, judge, order_in_entry
 from ledger.records.record import Basis, Record
 from ledger.records.record_types import RecordSchema, default_schema_json, parse_record_schema
 from ledger.records.vocabulary import Scope
@@ -96,10 +96,10 @@ EXAMINER = staff("examiner", "exams", is_issuer=True)
 
 
 def consent(**fields: Any) -> Record:
-    """Return a consent that names references."""
+    """Return a consent to show results."""
     values: dict[str, Any] = {
         "purpose": "admission",
-        "kinds": ["reference", "subject_result"],
+        "kinds": ["subject_result"],
         "recipient": "centre",
         "valid_from": FIRST_DAY,
         "valid_until": "2027-05-31",
@@ -114,11 +114,6 @@ def consent_withdrawal(of: Record) -> Record:
     """Return the record by which the family takes a consent back."""
     fields = {"target": of.hash.hex(), "channel": "family_key", "received_on": TODAY}
     return record("consent_withdrawal", **fields)
-
-
-def under(consent_record: Record, **fields: Any) -> Record:
-    """Return a result that rests on a consent."""
-    return record(basis=Basis(consent=consent_record.hash), **fields)
 
 
 def award(**fields: Any) -> Record:
@@ -233,14 +228,6 @@ def a_result_of_a_declined_pupil(anna: GrowingPortfolio) -> Record:
     """After the family's no, only records that a law requires may follow."""
     decline(anna)
     return record()
-
-
-@attack("record.declined")
-def a_result_of_a_declined_pupil_under_a_consent(anna: GrowingPortfolio) -> Record:
-    """A consent for one purpose does not undo the no."""
-    given = anna.take(consent())
-    decline(anna)
-    return under(given)
 
 
 def decline(anna: GrowingPortfolio) -> Record:
@@ -379,7 +366,7 @@ def the_system_key_giving_grades(anna: GrowingPortfolio) -> tuple[Record, Record
 @attack("record.scope", also=("record.request",))
 def staff_granted_the_role_of_the_system_key(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A registrar grants a friend the node's role: requests and access records could be forged."""
-    fields = {"type": "erase", "received_on": TODAY, "deadline": "2026-10-04", "state": "open"}
+    fields = {"type": "erase", "received_on": TODAY, "deadline": "2026-10-04"}
     return record("request", **fields), staff("system")
 
 
@@ -399,58 +386,6 @@ def transfer(**changes: Any) -> Record:
 @attack("record.basis")
 def another_act_than_that_of_the_kind(anna: GrowingPortfolio) -> Record:
     return record(basis=Basis(act="152-fz"))
-
-
-@attack("record.basis")
-def a_consent_for_what_a_law_requires(anna: GrowingPortfolio) -> Record:
-    """A record that rests on law must not depend on a consent."""
-    given = anna.take(consent())
-    return record("enrolment", number=2, date=TODAY, basis=Basis(consent=given.hash))
-
-
-@attack("record.basis")
-def a_consent_that_is_not_there(anna: GrowingPortfolio) -> Record:
-    return record(basis=Basis(consent=bytes(32)))
-
-
-@attack("record.basis")
-def another_record_as_the_consent(anna: GrowingPortfolio) -> Record:
-    stands = anna.take(record(term="q2", number=8))
-    return under(stands)
-
-
-@attack("record.basis")
-def a_consent_that_is_not_yet_in_force(anna: GrowingPortfolio) -> Record:
-    return under(anna.take(consent(valid_from=TOMORROW)))
-
-
-@attack("record.basis")
-def a_consent_that_has_ended(anna: GrowingPortfolio) -> Record:
-    return under(anna.take(consent(valid_until="2026-09-03")))
-
-
-@attack("record.basis")
-def a_consent_that_was_withdrawn(anna: GrowingPortfolio) -> Record:
-    given = anna.take(consent())
-    anna.take(consent_withdrawal(given))
-    return under(given)
-
-
-@attack("record.basis")
-def a_consent_that_does_not_name_the_kind(anna: GrowingPortfolio) -> Record:
-    return under(anna.take(consent(kinds=["reference"])))
-
-
-@attack("record.scope")
-def a_reference(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    """By default nobody may write the kind."""
-    return reference(Basis(act="273-fz")), CLERK
-
-
-def reference(basis: Basis) -> Record:
-    """Return a reference to an entry of another registry."""
-    fields = {"registry_code": "gto_register", "opaque_handle": "ab" * 16, "valid_until": "2027-01-01"}
-    return record("reference", basis=basis, **fields)
 
 
 @attack("record.supersedes", also=("record.identity",))
@@ -580,11 +515,21 @@ def test_a_declined_family_can_have_a_record_taken_back() -> None:
     assert stands.hash not in anna.portfolio.live
 
 
-def test_a_record_under_a_consent_can_be_withdrawn_after_the_consent_ended() -> None:
+def test_a_consent_is_in_force_on_its_days_until_it_is_withdrawn() -> None:
     anna = pupil()
-    given = anna.take(consent())
-    stands = anna.take(under(given))
+    given = anna.take(consent(valid_until=TOMORROW))
+    assert not consent_fault(anna.portfolio, given.hash, DAY + 1)
+    assert "valid from" in consent_fault(anna.portfolio, given.hash, DAY - 4)
+    assert "valid from" in consent_fault(anna.portfolio, given.hash, DAY + 2)
+    assert "no consent" in consent_fault(anna.portfolio, anna.take(record()).hash, DAY)
     anna.take(consent_withdrawal(given))
+    assert "withdrawn" in consent_fault(anna.portfolio, given.hash, DAY)
+
+
+def test_a_withdrawal_may_name_the_act_that_its_kind_had_before() -> None:
+    stands = record(basis=Basis(act="decree-2040"))
+    anna = GrowingPortfolio(add(pupil().portfolio, stands))
+    assert anna.judge(withdrawal(stands, basis=Basis(act="152-fz")))
     anna.take(withdrawal(stands))
 
 

@@ -58,7 +58,6 @@ TABLE = {
     "certificate": (ACHIEVEMENT[0].replace("document_no?", "document_no"), "document_no"),
     "volunteering": ACHIEVEMENT,
     "school_award": ACHIEVEMENT,
-    "reference": ("registry_code opaque_handle valid_until", "registry_code"),
     "notice": ("text_hash lang shown_on channel", "text_hash shown_on"),
     "family_key": ("key holder scope made_by slip? who", "key"),
     "handover": ("date", "date"),
@@ -66,7 +65,7 @@ TABLE = {
     "consent": ("purpose kinds recipient valid_from valid_until text_hash lang share", "share"),
     "consent_withdrawal": ("target channel received_on", "target"),
     "restriction": ("scope from", ""),
-    "request": ("type received_on deadline state kinds? period?", "type received_on kinds period"),
+    "request": ("type received_on deadline kinds? period?", "type received_on kinds period"),
     "access": (
         "request_id requester role agency? school? purpose kinds basis_ref outcome hour",
         "request_id",
@@ -101,7 +100,6 @@ GOOD: dict[str, dict[str, Any]] = {
         }
         for kind in ACHIEVEMENTS
     },
-    "reference": {"registry_code": "fis_frdo", "opaque_handle": "0f" * 32, "valid_until": "2027-06-30"},
     "notice": {"text_hash": HASH, "lang": "ru", "shown_on": "2026-08-28", "channel": "paper"},
     "family_key": {"key": HASH, "holder": "guardian", "scope": "full", "made_by": "agency", "who": HASH},
     "handover": {"date": "2026-11-01"},
@@ -114,7 +112,7 @@ GOOD: dict[str, dict[str, Any]] = {
     "consent_withdrawal": {"target": HASH, "channel": "family_key", "received_on": "2026-11-03"},
     "restriction": {"scope": "showing", "from": "2026-11-03"},
     "request": {
-        "type": "erase", "received_on": "2026-11-03", "deadline": "2026-12-03", "state": "open",
+        "type": "erase", "received_on": "2026-11-03", "deadline": "2026-12-03",
         "kinds": ["contest_award"], "period": "2026/2027",
     },
     "access": {
@@ -159,7 +157,7 @@ def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> No
     assert kind.fields == tuple(field.rstrip("?") for field in fields)
     assert kind.required == tuple(field for field in fields if not field.endswith("?"))
     assert kind.identity == tuple(identity)
-    assert kind.basis == ("law" if name in LAW.split() else "consent" if name == "reference" else "notice")
+    assert kind.basis == ("law" if name in LAW.split() else "notice")
 
 
 @pytest.mark.parametrize("name", TABLE)
@@ -180,7 +178,7 @@ def test_each_kind_names_act_article_office_and_retention(name: str) -> None:
 def test_the_family_reads_every_kind_and_never_writes_one(name: str) -> None:
     kind = RECORD_SCHEMA.kinds[name]
     assert {"guardian", "pupil"} <= {role for role, _ in kind.readers}
-    assert not {"guardian", "pupil", "auditor", "root", "registrar"} & {role for role, _ in kind.writers}
+    assert not {"guardian", "pupil"} & {role for role, _ in kind.writers}
 
 
 def test_who_writes_is_as_the_default_list_says() -> None:
@@ -192,11 +190,10 @@ def test_who_writes_is_as_the_default_list_says() -> None:
     assert writers(kinds["subject_result"]) == {"class_teacher", "subject_teacher", "clerk", "feed"}
     assert writers(kinds["attendance_summary"]) == {"class_teacher", "subject_teacher", "clerk", "feed"}
     assert all(writers(kinds[name]) == {"clerk"} for name in ("enrolment", "transfer", "alias"))
-    family = "consent consent_withdrawal restriction request access objection handover notice family_key"
+    family = "consent consent_withdrawal restriction request access objection handover family_key"
     assert all("system" in writers(kinds[name]) for name in family.split())
     assert writers(kinds["access"]) == {"system"}
     assert "coach" in writers(kinds["sport_award"]) and "coach" not in writers(kinds["subject_result"])
-    assert kinds["reference"].writers == ()
 
 
 def test_exams_rest_on_law_and_are_written_by_examiners_only() -> None:
@@ -317,10 +314,6 @@ def test_a_refusal_names_field_value_and_allowed_values() -> None:
         ("project", {"evidence": "file contents"}, "evidence"),
         ("certificate", {"document_no": "112-233-445-95"}, "document_no"),
         ("certificate", {"document_no": "89161234567"}, "document_no"),
-        ("reference", {"registry_code": "medical_record"}, "registry_code"),
-        ("reference", {"registry_code": "military_register"}, "registry_code"),
-        ("reference", {"opaque_handle": "диагноз J45"}, "opaque_handle"),
-        ("reference", {"content": "J45.0"}, "content"),
         ("consent", {"purpose": "ai_training"}, "purpose"),
         ("consent", {"purpose": ["admission", "scholarship"]}, "purpose"),
         ("consent", {"kinds": []}, "kinds"),

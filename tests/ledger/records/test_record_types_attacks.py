@@ -82,7 +82,6 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
         "ended on 2022-12-31",
     ),
     "an act on no day": (put("acts/273-fz/date", "2012-13-29"), "acts.273-fz.date"),
-    "an act with half a hash": (put("acts/273-fz/sha256", "ab"), "acts.273-fz.sha256"),
     "an unknown key of an act": (put("acts/273-fz/note", "x"), "unknown key 'note'"),
     # who answers for it, and for how long
     "a kind without an officer": (drop(f"{PROJECT}/office"), "kinds.project: has no office"),
@@ -96,7 +95,7 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "English sold as Russian": (put(f"{PROJECT}/explanation/ru", "A project of a pupil."), "is not Russian"),
     "an explanation of one word": (put(f"{PROJECT}/explanation/en", "Project."), "explanation.en"),
     # who writes and reads, and why
-    "an unknown role": (add(f"{PROJECT}/readers", ["minister", "inspection"]), "unknown role 'minister'"),
+    "an unknown role": (add(f"{PROJECT}/readers", ["minister", "admission"]), "unknown role 'minister'"),
     "an unknown purpose": (add(f"{PROJECT}/readers", ["clerk", "curiosity"]), "unknown purpose 'curiosity'"),
     "a reader without a purpose": (add(f"{PROJECT}/readers", ["clerk"]), "must be a role and a purpose"),
     "a purpose of training models": (
@@ -108,15 +107,14 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "rating among the purposes": (add("purposes", "pupil_rating"), "'pupil_rating' is never allowed"),
     "advertising among the purposes": (add("purposes", "advertising"), "'advertising' is never allowed"),
     "a purpose that the list itself lacks": (
-        remove("purposes", "inspection"),
-        "unknown purpose 'inspection'",
+        remove("purposes", "admission"),
+        "unknown purpose 'admission'",
     ),
     "a role that the code does not know": (add("roles", "minister"), "roles: 'minister'"),
     "a guardian as writer": (add(f"{PROJECT}/writers", ["guardian", "portfolio"]), "guardian cannot write"),
-    "an auditor as writer": (add(f"{PROJECT}/writers", ["auditor", "inspection"]), "auditor cannot write"),
     "a registrar as writer": (
         add(f"{PROJECT}/writers", ["registrar", "portfolio"]),
-        "registrar cannot write",
+        "unknown role 'registrar'",
     ),
     "a kind hidden from guardians": (
         remove("kinds/access/readers", ["guardian", "portfolio"]),

@@ -453,7 +453,7 @@ def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
         answers = school.submit(*posted)
         assert all(400 <= answer.status < 500 for answer in answers)
     system = RecordAuthor(key_role="system")
-    fields = {"state": "open", "type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
+    fields = {"type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
     whole = odd_record("request", fields, basis=Basis(act="152-fz"), request=values[0])
     portfolio = school.node.records.requests.access.portfolio(ANNA[0].pseudonym)
     assert [breach.rule.name for breach in judge(portfolio, whole, system, day=HOUR // 24)] == [
@@ -492,16 +492,18 @@ def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
     assert school.node.stores.bodies.state(wrong.hash) == "erased"
 
 
-def test_an_auditor_is_none_of_the_staff(office: OfficeStaff, school: School) -> None:
-    """An auditor's grant names the school too, but an auditor confirms nothing."""
-    school.take(school.agency.grant("auditor", role="auditor"))
-    auditor = Staff(school.agency, school.node, "auditor")
+def test_a_grant_with_the_role_of_a_family_makes_no_member_of_staff(
+    office: OfficeStaff, school: School
+) -> None:
+    """No command makes such a grant, but a registrar can sign it."""
+    school.take(school.agency.grant("outsider", role="guardian"))
+    outsider = Staff(school.agency, school.node, "outsider")
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
-    assert "clerk of the pupil's school" in str(auditor.ask("confirm", request=asked["waits"]))
+    assert "clerk of the pupil's school" in str(outsider.ask("confirm", request=asked["waits"]))
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
     school.enter(hidden, number=6)
-    assert "clerk of the pupil's school" in str(auditor.ask("confirm", request=hidden.hash))
+    assert "clerk of the pupil's school" in str(outsider.ask("confirm", request=hidden.hash))
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
 
 
@@ -779,7 +781,7 @@ def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
     """Staff without the right to marks learn nothing, a subject teacher learns only that there is a mark,
     and the family sees the guesses of both teachers."""
     coach = {"role": "coach", "kinds": ("sport_award",)}
-    others = {role: {"role": role} for role in ("auditor", "subject_teacher", "class_teacher")}
+    others = {role: {"role": role} for role in ("guardian", "subject_teacher", "class_teacher")}
     found, looks = {}, []
     for name, scope in {"coach": coach, **others}.items():
         school.take(school.agency.grant(name, **scope))

@@ -127,7 +127,7 @@ def test_who_only_looks_writes_nothing(database: Database, address: str) -> None
         assert numbers(looking) == [1]
         with pytest.raises(StoreError, match="read-only"):
             add(looking, 2)
-    with pytest.raises(StoreError, match="start the node with this version"):
+    with pytest.raises(StoreError, match="start the node, which upgrades it"):
         open_read_only(address, [Schema(part="notes", steps=(*NOTES.steps, ()))])
 
 

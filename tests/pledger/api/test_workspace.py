@@ -270,7 +270,7 @@ def test_the_portfolio_has_the_results_of_others_as_far_as_the_grant_allows(
         "examiner": {"unit": "exams", "is_issuer": True},
         "teacher": {"kinds": ("enrolment",)},
         "stranger": {"unit": "school-2"},
-        "auditor": {"role": "auditor"},
+        "guardian": {"role": "guardian"},
     }
     programs = {}
     for name, scope in rights.items():
@@ -288,7 +288,7 @@ def test_the_portfolio_has_the_results_of_others_as_far_as_the_grant_allows(
     assert read == {*own, ("contest_award", "exams", programs["examiner"].key)}
     assert [record.issuer for record in programs["examiner"].portfolio("p1")] == ["exams"]
     assert [record.kind for record in programs["teacher"].portfolio("p1")] == ["enrolment"]
-    for name, pupil in (("stranger", "p1"), ("auditor", "p1"), ("examiner", "p2")):
+    for name, pupil in (("stranger", "p1"), ("guardian", "p1"), ("examiner", "p2")):
         with pytest.raises(Rejected, match=r"node\.unreadable"):
             programs[name].portfolio(pupil)
     looks = {(look["school"], *look["kinds"]) for look in family.open().ask("see")["looks"]}
