@@ -82,6 +82,7 @@ nav:
       - Kinds of record and rules: KINDS.md
       - Formats: FORMAT.md
       - Protocol: PROTOCOL.md
+      - What is stable: STABILITY.md
   - Explanations:
       - Threats: THREATS.md
       - Promises to families: PROMISES.md
