@@ -192,7 +192,7 @@ class Desk:
         self.office.press("Type marks", subject=lines[0]["subject_title"], term=lines[0]["term"])
         for line in lines:
             self.office.fill(line["name"], line["value"])
-        return self.office.press("Check it")
+        return self.office.press("Check it", scale=lines[0]["scale"])
 
     def sign_file(self, data: bytes, count: int) -> None:
         self.open("import")
@@ -388,4 +388,4 @@ def test_three_school_years(
 
     dossier = tmp_path / "dossier.zip"
     say("export", "--from", agency.url, "-o", dossier)
-    say("verify", dossier, "--ledger", agency.world.ledger_id.hex())
+    assert "VERIFIED" in say("verify", dossier, "--ledger", agency.world.ledger_id.hex())
