@@ -67,8 +67,8 @@ def portfolio_command(
     A record is waiting until the node has it, then accepted, and certified once other agencies have cosigned
     it.
 
-    With -o the node is not asked. A CSV file has a single table: the marks, unless you choose another. An
-    erasure cannot reach the file, so the program remembers its name, and tells you when to delete it.
+    With -o the node is not asked. An erasure cannot reach the file, so the program remembers its name, and
+    tells you when to delete it.
 
     With --shared, NUMBER is the 16 digits that a family of another agency gave you, with or without spaces.
     Nothing is stored here: if you write something down, you are asked to destroy it as soon as the family
@@ -119,15 +119,12 @@ def _save_records(session: Session, pupils: list[Pupil], target: Path, topic: st
     if target.exists():
         raise Usage("{path} exists already: choose another name", target)
     held = records_of_pupils(WorkspaceView(session.workspace, session.store), pupils)
-    file = format_records(held, session.record_schema, formats[target.suffix.lower()], topic)
+    file = format_records(session, held, formats[target.suffix.lower()], topic)
     remember(session, str(target.absolute()), file)
     create_file(target, file.data)
-    others = ", ".join(file.other_topics)
-    hint = say("Not in this file: {tables}. Choose a table with --only, or save all as .xlsx", others)
+    count = len(file.hashes)
     output.show(
-        {"file": str(target), "records": len(file.hashes), "not_in_file": list(file.other_topics)},
-        say("records saved in {path}: {records}", target, len(file.hashes)),
-        *([hint] if others and not topic else []),
+        {"file": str(target), "records": count}, say("records saved in {path}: {records}", target, count)
     )
 
 

@@ -31,16 +31,16 @@ _CONTENT_TYPES = {
 def _download(
     office: Office, sent: PageRequest, stem: str, collect: Callable[[WorkspaceView], Sequence[Held]]
 ) -> Answer:
-    """Save the records that ``collect`` finds: a single topic as CSV, or else everything as a workbook."""
+    """Save the records that ``collect`` finds: a single topic as CSV, or all topics in either format."""
     topic = sent.text("topic") if sent.text("topic") in TOPICS else ""
-    file_format: FileFormat = "csv" if topic else "xlsx"
+    file_format: FileFormat = "xlsx" if sent.text("topic") == "all" else "csv"
     parts = re.sub(r"\W+", "-", stem), topic, f"{office.now().astimezone():%Y-%m-%d-%H%M%S}"
     name = f"{'-'.join(filter(None, parts))}.{file_format}"
 
     def do(session: Session) -> Answer:
         """Read the records under the lock, so that no erasure comes between reading and remembering."""
         held = collect(WorkspaceView(session.workspace, session.store))
-        file = format_records(held, session.record_schema, file_format, topic)
+        file = format_records(session, held, file_format, topic)
         remember(session, name, file)
         return Download(name=name, data=file.data, content_type=_CONTENT_TYPES[file_format])
 

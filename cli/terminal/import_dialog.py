@@ -94,6 +94,11 @@ def import_file(session: Session, options: ImportOptions) -> None:
     given = _parse_answers(options.assignments, file.sheets(), school)
     file = file.with_answers({**saved.answers, **_only_sheet(options.sheet, file.sheets()), **given})
     file, preview = _ask_until_answered(session, options, file)
+    if preview.is_unchanged_download:
+        nothing = say("There is nothing to add: nothing was signed.")
+        value = {"file": str(options.file), "records": 0, "is_unchanged_download": True}
+        output.show(value, *map(translated, preview.remarks), nothing)
+        return
     _check_used(given, preview)
     output.remark(*preview.remarks)
     if options.save_reading:

@@ -29,6 +29,8 @@ class DownloadNote:
     """The first bytes of the hashes of all records in the file, joined."""
     has_erased: bool = False
     """Whether a record in the file was hidden or erased since."""
+    is_reported: bool = False
+    """Whether `report_erased_downloads` has named the file."""
 
     @property
     def count(self) -> int:
@@ -56,21 +58,25 @@ def forget_download(store: SealedStore, note: DownloadNote) -> None:
     _NOTES.write(store, tuple(known for known in read_downloads(store) if known != note))
 
 
-def is_download(store: SealedStore, digest: bytes) -> bool:
-    """Return whether the file with this SHA-256 was downloaded from the workspace."""
-    return any(note.digest == digest for note in read_downloads(store))
-
-
-def flag_erased_downloads(store: SealedStore) -> list[str]:
-    """Mark the downloads that contain a hidden record; return the names of those that were not marked yet."""
-    hidden = {record_hash[:_PREFIX_BYTES] for record_hash in HIDDEN.read(store).hashes()}
-    notes = read_downloads(store) if hidden else ()
-    found = [note for note in notes if not note.has_erased and not hidden.isdisjoint(_prefixes_of(note))]
+def flag_downloads(store: SealedStore, erased: Iterable[bytes]) -> None:
+    """Mark the downloads that contain a record with one of the hashes in ``erased``."""
+    prefixes = {record_hash[:_PREFIX_BYTES] for record_hash in erased}
+    notes = read_downloads(store) if prefixes else ()
+    found = [note for note in notes if not note.has_erased and not prefixes.isdisjoint(_prefixes_of(note))]
     if found:
         _NOTES.write(
             store, tuple(replace(note, has_erased=True) if note in found else note for note in notes)
         )
-    return [note.name for note in found]
+
+
+def report_erased_downloads(store: SealedStore) -> list[str]:
+    """Return the names of the downloads with hidden or destroyed records, each only once."""
+    flag_downloads(store, HIDDEN.read(store).hashes())
+    notes = read_downloads(store)
+    names = [note.name for note in notes if note.has_erased and not note.is_reported]
+    if names:
+        _NOTES.write(store, tuple(replace(note, is_reported=note.has_erased) for note in notes))
+    return names
 
 
 def _prefixes_of(note: DownloadNote) -> Iterable[bytes]:

@@ -1,7 +1,7 @@
 """Writes a workspace's live records as CSV or XLSX. The node is not asked.
 
-A table has one topic and a row for each record. Headers and values are the codes of the record schema, which
-the import reads in every language. A workbook has a sheet for each topic, and a CSV file a single topic.
+A table has a row for each record, and the columns of `pledger.imports.downloaded`. Headers are in the user's
+language, and values are as they were signed. A workbook has a sheet for each topic, and a CSV file one table.
 """
 
 from __future__ import annotations
@@ -9,18 +9,21 @@ from __future__ import annotations
 import csv
 import hashlib
 import io
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
+from functools import partial
 from typing import Literal, TypeAlias
 
 from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, is_achievement
 from ledger.sentence import Sentence
 from pledger.drafts.cells import is_formula
-from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD
+from pledger.drafts.rows import UNIT_FIELD
 from pledger.errors import Usage
 from pledger.i18n import current, translated
+from pledger.imports.downloaded import CHECKSUM, FIRST_COLUMNS, header_of, row_checksum, title_of_kind
 from pledger.workspace.download_notes import note_download
 from pledger.workspace.gradebook import stay_on
 from pledger.workspace.pupil import Pupil
@@ -48,6 +51,7 @@ _TOPIC_OF_KIND = {
 }
 _SCHOOL_FIELDS = (UNIT_FIELD, "from_org")
 _COLUMN_CHARS_MAX = 40
+_CELL_START = re.compile(r"(?:^|(?<=[,;\t\r\n]))(?=\W)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,8 +61,6 @@ class RecordFile:
     data: bytes
     hashes: Sequence[bytes]
     """Hashes of the records in the file."""
-    other_topics: Sequence[str]
-    """Topics with records that are not in the file."""
 
 
 def topic_of(record: Record) -> str:
@@ -73,25 +75,26 @@ def records_of_pupils(seen: WorkspaceView, pupils: Sequence[Pupil], year: str = 
 
 
 def format_records(
-    held: Iterable[Held], record_schema: RecordSchema, file_format: FileFormat, topic: str = ""
+    session: Session, held: Iterable[Held], file_format: FileFormat, topic: str = ""
 ) -> RecordFile:
-    """Return a file with the records of a topic. Without a topic CSV has the first, and XLSX has all.
-
-    Raises `Usage` if the file would have no record.
-    """
-    by_topic = {name: list[Held]() for name in TOPICS}
+    """Return a file with the records of a topic, or else of all topics; raise `Usage` if there are none."""
+    by_topic = {name: list[Held]() for name in TOPICS if topic in ("", name)}
     for pupil, record in held:
         by_topic.get(topic_of(record), []).append((pupil, record))
-    present = [name for name in TOPICS if by_topic[name]]
-    chosen = [name for name in present if topic in ("", name)][: 1 if file_format == "csv" else None]
+    chosen = [pair for pairs in by_topic.values() for pair in pairs]
     if not chosen:
         raise Usage("there are no such records on this computer, so no file was made")
-    tables = {name: _table_of(by_topic[name], record_schema) for name in chosen}
-    return RecordFile(
-        data=format_csv(tables[chosen[0]]) if file_format == "csv" else format_xlsx(tables),
-        hashes=[record.hash for name in chosen for _, record in by_topic[name]],
-        other_topics=[name for name in present if name not in chosen],
-    )
+    table_of = partial(_table_of, record_schema=session.record_schema, owner=download_owner(session))
+    if file_format == "csv":
+        data = format_csv(table_of(chosen))
+    else:
+        data = format_xlsx({name: table_of(pairs) for name, pairs in by_topic.items() if pairs})
+    return RecordFile(data=data, hashes=[record.hash for _, record in chosen])
+
+
+def download_owner(session: Session) -> str:
+    """Return the text for ledger and school that is part of each checksum."""
+    return f"{session.workspace.ledger_id.hex()} {session.workspace.settings.unit}"
 
 
 def remember(session: Session, name: str, file: RecordFile) -> None:
@@ -100,19 +103,21 @@ def remember(session: Session, name: str, file: RecordFile) -> None:
     note_download(session.store, name, day, hashlib.sha256(file.data).digest(), file.hashes)
 
 
-def _table_of(held: Sequence[Held], record_schema: RecordSchema) -> list[list[Cell]]:
+def _table_of(held: Sequence[Held], record_schema: RecordSchema, owner: str) -> list[list[Cell]]:
     """Return the header and a row for each record. Fields that no record has get no column."""
-    kinds = dict.fromkeys(record.kind for _, record in held)
+    titles = {
+        kind: translated(title_of_kind(kind)) for kind in dict.fromkeys(record.kind for _, record in held)
+    }
     used = {name for _, record in held for name in record.fields}.difference(_SCHOOL_FIELDS)
-    fields = [
-        *dict.fromkeys(name for kind in kinds for name in record_schema.kinds[kind].fields if name in used)
-    ]
-    fields = ["kind", *fields] if is_achievement(held[0][1].fields) else fields
-    rows: list[list[Cell]] = [[LOCAL_ID, "name", "class", *fields]]
+    fields = dict.fromkeys(
+        name for kind in titles for name in record_schema.kinds[kind].fields if name in used
+    )
+    columns = [*FIRST_COLUMNS, *fields]
+    rows: list[list[Cell]] = [[translated(header_of(name)) for name in (*columns, CHECKSUM)]]
     for pupil, record in held:
-        values = {**record.fields, "kind": record.kind}
-        who = pupil.local_id, pupil.name, _class_at(pupil, record)
-        rows.append([*who, *(_cell_of(values.get(name, "")) for name in fields)])
+        first = pupil.local_id, pupil.name, _class_at(pupil, record), titles[record.kind]
+        cells = [*first, *(_cell_of(record.fields.get(name, "")) for name in fields)]
+        rows.append([*cells, row_checksum(owner, dict(zip(columns, map(str, cells), strict=True)))])
     return rows
 
 
@@ -128,10 +133,7 @@ def _class_at(pupil: Pupil, record: Record) -> str:
 
 
 def format_csv(rows: Iterable[Sequence[Cell]]) -> bytes:
-    """Return CSV as the spreadsheets of the current language open it. No cell can run as a formula.
-
-    Every cell is quoted, so a spreadsheet that expects the other delimiter finds no cell inside a text.
-    """
+    """Return CSV as the spreadsheets of the current language open it. No cell can run as a formula."""
     text = io.StringIO()
     writer = csv.writer(text, delimiter=";" if current() == "ru" else ",", quoting=csv.QUOTE_ALL)
     writer.writerows([_without_formula(str(cell)) for cell in row] for row in rows)
@@ -139,7 +141,11 @@ def format_csv(rows: Iterable[Sequence[Cell]]) -> bytes:
 
 
 def _without_formula(text: str) -> str:
-    return f"'{text}" if is_formula(text.lstrip()) else text
+    """Put an apostrophe before a formula, also before one that follows a delimiter within the text.
+
+    A spreadsheet that expects another delimiter ignores the quotes, and begins a cell there.
+    """
+    return _CELL_START.sub(lambda start: "'" if is_formula(text[start.end() :].lstrip()) else "", text)
 
 
 def format_xlsx(tables: Mapping[str, Sequence[Sequence[Cell]]]) -> bytes:
@@ -163,8 +169,7 @@ def format_xlsx(tables: Mapping[str, Sequence[Sequence[Cell]]]) -> bytes:
                     if isinstance(cell, int):
                         sheet.write_number(number, place, cell)
                     elif cell:
-                        text = (
-                            f"{cell} " if cell.endswith("</r>") else cell
-                        )  # else the library takes it for XML
+                        is_like_xml = cell.endswith("</r>")  # the library would write such a text unescaped
+                        text = f"{cell} " if is_like_xml else cell
                         sheet.write_string(number, place, text, as_text if number else as_header)
     return stream.getvalue()

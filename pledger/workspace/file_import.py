@@ -19,6 +19,7 @@ from pledger.drafts.names import KnownPupil, PupilFinder
 from pledger.drafts.rows import Draft, draft_rows
 from pledger.errors import INVALID, CellProblem
 from pledger.imports.account import Account, account_of
+from pledger.imports.downloaded import read_download
 from pledger.imports.layout import LEFT_OUT
 from pledger.imports.questions import CLASS_LIST, WORDING, YES, Answers, Key, Question, SchoolData
 from pledger.imports.reader import FileSheets, read_sheets
@@ -27,7 +28,7 @@ from pledger.imports.saved import headers_of
 from pledger.imports.subjects import Subjects
 from pledger.imports.words import plain
 from pledger.workspace.checks import PUPIL_LEFT, line_reviewer
-from pledger.workspace.download_notes import is_download
+from pledger.workspace.downloads import download_owner
 from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, record_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
@@ -80,6 +81,8 @@ class Preview:
     enrolment: Enrolment | None = None
     is_remembered: bool = False
     """Whether the columns were read with the answers about an earlier file."""
+    is_unchanged_download: bool = False
+    """Whether the file is a download without a changed row. Then it has no reading."""
 
     @cached_property
     def account(self) -> Account:
@@ -121,16 +124,8 @@ def look_at(
     first. With ``again`` the file may restore withdrawn facts. Raises `ListMalformed` if the file cannot be
     read.
     """
-    sheets, remembered = file.sheets(), read_import_memory(session.store)
-    school = replace(school_of(session, remembered), notice_day=file.notice.shown_on if file.notice else None)
-    headers = headers_of(sheets, school)
-    earlier = {} if file.is_anew else remembered.answers(headers)
-    reading = read_file(sheets, school, {**earlier, **file.answers})
-    if reading.refused.keys() - file.answers.keys():
-        earlier, reading = {}, read_file(sheets, school, file.answers)
-    preview = Preview(
-        reading=reading, school=school, remarks=sheets.remarks, headers=headers, is_remembered=bool(earlier)
-    )
+    preview = _read(session, file)
+    reading = preview.reading
     if reading.refused:
         return preview
     if reading.kind == CLASS_LIST:
@@ -141,7 +136,7 @@ def look_at(
         plan = make_plan(
             session, enrolment.drafts, enrolment.problems, offline=offline, dry_run=dry_run, again=True
         )
-        return replace(preview, plan=_unless_downloaded(session, file, plan), enrolment=enrolment)
+        return replace(preview, plan=plan, enrolment=enrolment)
     if not reading.rows:
         return preview
     kind, digest = session.record_schema.kinds[reading.kind], hashlib.sha256(file.data).digest()
@@ -159,19 +154,35 @@ def look_at(
         confirmed=[PUPIL_LEFT],  # the reading has asked about each pupil who has left
         skips_erased=True,
     )
-    return replace(preview, plan=_unless_downloaded(session, file, plan))
+    return replace(preview, plan=plan)
 
 
-def _unless_downloaded(session: Session, file: ImportedFile, plan: ListPlan) -> ListPlan:
-    """Return the plan, but without new records if the file is an unchanged download of this workspace.
-
-    All its rows were signed before. They would count as new without the node, or after a withdrawal.
-    """
-    if not plan.drafts or not is_download(session.store, hashlib.sha256(file.data).digest()):
-        return plan
-    text = Sentence("this file was downloaded here, so the row was signed before")
-    problems = tuple(draft.problem(INVALID, text) for draft in plan.drafts)
-    return replace(plan, drafts=(), records=(), problems=plan.problems + problems, own=plan.own + problems)
+def _read(session: Session, file: ImportedFile) -> Preview:
+    """Read a file with its answers, and with those that are remembered or that follow from a download."""
+    sheets, remembered = file.sheets(), read_import_memory(session.store)
+    school = replace(school_of(session, remembered), notice_day=file.notice.shown_on if file.notice else None)
+    headers = headers_of(sheets, school)
+    earlier = {} if file.is_anew else remembered.answers(headers)
+    download = read_download(
+        sheets, school.kinds, download_owner(session), file.answers.get(("kind", ""), "")
+    )
+    if download:
+        sheets, earlier = download.sheets, {}
+    implied = download.answers if download else {}
+    if download and download.is_unchanged:
+        reading = Reading(kind="", tables=(), questions=(), refused={}, unused=frozenset())
+    else:
+        reading = read_file(sheets, school, {**implied, **earlier, **file.answers})
+    if reading.refused.keys() - file.answers.keys():
+        earlier, reading = {}, read_file(sheets, school, file.answers)
+    return Preview(
+        reading=reading,
+        school=school,
+        remarks=sheets.remarks,
+        headers=headers,
+        is_remembered=bool(earlier),
+        is_unchanged_download=download is not None and download.is_unchanged,
+    )
 
 
 def _ask_about_wording(

@@ -6,8 +6,6 @@ files that went in, and the dossier verifies.
 
 from __future__ import annotations
 
-import csv
-import io
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
@@ -27,6 +25,7 @@ from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeTab
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, exchange
+from tests.support.downloads import rows_of
 from tests.support.moved_clock import MovedClock
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import open_class
@@ -342,7 +341,7 @@ class Life:
         desk.office.get("signed")
         desk.office.saved = b""
         desk.office.press(topic)
-        return list(csv.DictReader(io.StringIO(desk.office.saved.decode("utf-8-sig"))))
+        return rows_of(desk.office.saved)
 
 
 @pytest.mark.parametrize("country", [ENGLAND, RUSSIA], ids=lambda country: country.name)

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import csv
 import io
 
 import openpyxl
 import pytest
 
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, awards, colleague_of
+from tests.support.clerks import Clerk, colleague_of, live_records
+from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import open_class, open_pupil
+from tests.support.pupil_changes import refile
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
 
@@ -20,7 +21,7 @@ ALENA, TIHON = "Сказкина Алёна", "Небывалов Тихон"
 
 
 def marks_in(data: bytes) -> dict[str, str]:
-    return {row["name"]: row["value"] for row in csv.DictReader(io.StringIO(data.decode("utf-8-sig")))}
+    return {row["name"]: row["value"] for row in rows_of(data)}
 
 
 def saved(office: OfficeClient, topic: str) -> bytes:
@@ -44,21 +45,24 @@ def test_each_page_saves_its_records_without_the_node(clerk: Clerk, nodes: Nodes
         assert "no such records" in office.press("marks"), "the marks are from an earlier school year"
 
 
-@pytest.mark.parametrize("name", ["7a.csv", "7a.xlsx"])
-def test_a_download_adds_nothing_here_or_at_a_colleague(clerk: Clerk, name: str) -> None:
-    path, colleague = clerk.folder / name, colleague_of(clerk)
+def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:
+    path = clerk.folder / "7a.csv"
     assert clerk.ask("portfolio", "--class", "7А", "--only", "marks", "-o", path)["records"] == 2
-    colleague.type("import", path, "--yes")
-    clerk.type("import", path, "--yes")
-    clerk.type("import", path, "--yes", "--offline", code=None)
-    assert (len(clerk.entries()), colleague.entries()) == (2, [])
+    clerk.type("withdraw", live_records(clerk, "subject_result")[0].hash.hex(), "--reason", "court", "--yes")
+    colleague = colleague_of(clerk)
+    assert "signed before: 2." in colleague.type("import", path, "--yes", "--offline").output
+    assert colleague.entries() == []
 
 
-def test_the_command_says_what_a_csv_file_lacks(clerk: Clerk) -> None:
-    clerk.type("import", clerk.file("awards.csv", awards(2)), "--yes")
-    answer = clerk.ask("portfolio", "--class", "7а", "-o", clerk.folder / "7a.csv")
-    assert answer["not_in_file"] == ["achievements", "enrolments"]
+def test_the_command_names_the_classes_for_an_unknown_class(clerk: Clerk) -> None:
     assert "7а, 7б" in clerk.type("portfolio", "--class", "9а", "-o", clerk.folder / "9a.csv", code=2).output
+
+
+def test_a_download_with_a_record_of_the_wrong_child_is_named(clerk: Clerk) -> None:
+    clerk.type("portfolio", "--class", "7а", "-o", clerk.folder / "7a.csv")
+    refile(clerk, live_records(clerk, "subject_result")[0].hash.hex(), "7b-01")
+    told = ["7a.csv" in "".join(clerk.type("outbox", "send").output.split()) for _ in range(2)]
+    assert told == [True, False]
 
 
 def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> None:

@@ -9,14 +9,21 @@ import openpyxl
 
 from pledger.workspace.downloads import format_csv, format_xlsx
 
-FORMULAS = ["=1+1", "+A1", "-A1", "@SUM(A1)", " =1+1", "\N{FULLWIDTH EQUALS SIGN}1+1"]
-TEXTS = ["O'Neill, Ben", 'the "Cup"', "6+", "007", "7-01", "a;=1+1", "https://example.org"]
+FORMULAS = ["=1+1", "+A1", "-A1", "@SUM(A1)", " =1+1", "\t=1+1", "\N{FULLWIDTH EQUALS SIGN}1+1"]
+TEXTS = ["O'Neill, Ben", 'the "Cup"', "6+", "007", "7-01", "a, -5", "https://example.org"]
 
 
 def test_no_cell_of_a_csv_file_is_a_formula() -> None:
     text = format_csv([[*FORMULAS, *TEXTS, 144]]).decode("utf-8-sig")
-    assert list(csv.reader(io.StringIO(text))) == [[*(f"'{cell}" for cell in FORMULAS), *TEXTS, "144"]]
-    assert '"a;=1+1"' in text
+    [cells] = csv.reader(io.StringIO(text))
+    assert cells[len(FORMULAS) :] == [*TEXTS, "144"]
+    for cell, formula in zip(cells, FORMULAS, strict=False):
+        assert cell.startswith("'") and cell.replace("'", "") == formula
+
+
+def test_no_formula_appears_if_a_spreadsheet_expects_another_delimiter() -> None:
+    text = format_csv([["7a-01", "Cup;=1+1;"]]).decode("utf-8-sig")
+    assert next(csv.reader(io.StringIO(text), delimiter=";"))[1] == "'=1+1"
 
 
 def test_a_workbook_has_texts_as_texts_and_numbers_as_numbers() -> None:

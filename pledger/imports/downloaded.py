@@ -1,0 +1,180 @@
+"""Defines the columns of a download, and reads a download back without a guess.
+
+Each row ends in a checksum: a hash over the ledger, the school and the row's cells. A row whose checksum
+still fits was signed before, and is left out on every computer of the school. Rows that a person has changed
+or added are imported like those of any list. The checksum ignores how a spreadsheet rewrites days and
+numbers.
+
+Rejected: asking the node about each row. It would take a row for new after a withdrawal, after a pupil's
+return, and while it cannot be reached.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from ledger.records.record_types import Kind
+from ledger.sentence import Sentence
+from pledger.drafts.cells import clean
+from pledger.drafts.rows import LOCAL_ID
+from pledger.i18n import LANGUAGES, in_language
+from pledger.imports.questions import KINDS, Answers, Key, meanings_of
+from pledger.imports.reader import FileSheets
+from pledger.imports.sheet import Sheet, letters_of
+from pledger.imports.subjects import NOTHING
+from pledger.spoken import text as english_text
+
+KIND, CHECKSUM = "kind", "checksum"
+FIRST_COLUMNS = (LOCAL_ID, "name", "class", KIND)
+"""The columns with which each table of a download begins. The record's fields and `CHECKSUM` follow."""
+
+_HEADERS = {
+    KIND: Sentence("Kind of record"),
+    CHECKSUM: Sentence("Checksum"),
+    "class_level": Sentence("Year group"),
+}
+"""The headers that are no labels of forms. In Russian, class and level have the same label."""
+_UNCHECKED = (LOCAL_ID, "document_no", CHECKSUM)
+"""A spreadsheet may turn such numbers into days, or cut their digits."""
+_NUMBER = re.compile(r"[0-9]+(?:[.,][0-9]+)?")
+_CHECKSUM_DIGITS = 10
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReturnedDownload:
+    """A download that is imported again."""
+
+    sheets: FileSheets
+    """The changed and added rows of a single kind."""
+    answers: Answers
+    """The kind, and the layout of the sheets."""
+    is_unchanged: bool
+
+
+def header_of(name: str) -> str:
+    """Return the English header of a field's column."""
+    return _HEADERS.get(name) or english_text("label", name) or name
+
+
+def title_of_kind(kind: str) -> str:
+    """Return the English text of a cell in the column `KIND`."""
+    return english_text("title", kind) or kind
+
+
+def row_checksum(owner: str, cells: Mapping[str, str]) -> str:
+    """Return the checksum of a row, whose ``cells`` are by field. ``owner`` names ledger and school."""
+    checked = sorted(
+        (name, _essence(name, text)) for name, text in cells.items() if text and name not in _UNCHECKED
+    )
+    digest = hashlib.sha256(json.dumps([owner, checked]).encode()).hexdigest()
+    return f"c{digest[:_CHECKSUM_DIGITS]}"  # the letter keeps a spreadsheet from reading a number
+
+
+def _essence(name: str, text: str) -> str:
+    """Return a form of a cell that stays the same when a spreadsheet saves the file again."""
+    text = clean(" ".join(text.replace("'", "").split()))
+    if name == "date":
+        numbers = (int(digits) for digits in re.findall("[0-9]{1,4}", text))
+        return str(sorted(number % 100 for number in numbers if number))
+    return str(float(text.replace(",", "."))) if _NUMBER.fullmatch(text) else text
+
+
+def read_download(
+    file: FileSheets, kinds: Mapping[str, Kind], owner: str, chosen_kind: str
+) -> ReturnedDownload | None:
+    """Return the rows of a download that are still to be imported; None for any other file.
+
+    Without a ``chosen_kind`` they have the kind of the first such row.
+    """
+    names = {
+        *FIRST_COLUMNS,
+        CHECKSUM,
+        *(name for kind in KINDS if kind in kinds for name in kinds[kind].fields),
+    }
+    fields_by_header = _in_all_languages({name: header_of(name) for name in names})
+    kinds_by_title = _in_all_languages({kind: title_of_kind(kind) for kind in KINDS if kind in kinds})
+    tables = [_DownloadedTable.of(sheet, fields_by_header) for sheet in file.sheets]
+    if not all(table.has_first_columns for table in tables):
+        return None
+    changed = [
+        {row: kinds_by_title.get(cells.get(KIND, ""), "") for row, cells in table.changed_rows(owner)}
+        for table in tables
+    ]
+    found = [kind for rows in changed for kind in rows.values()]
+    kind = chosen_kind or next(filter(None, found), "")
+    sheets, answers = list[Sheet](), {("kind", ""): kind} if kind else {}
+    for number, (table, rows) in enumerate(zip(tables, changed, strict=True), start=1):
+        sheets.append(table.with_rows([row for row, its_kind in rows.items() if its_kind in (kind, "")]))
+        if kind in kinds:
+            answers |= table.layout(sheets[-1], f"{number}!", kinds[kind])
+    unchanged = sum(len(table.sheet.rows) - 1 for table in tables) - len(found)
+    remarks = _remarks(unchanged, sum(other not in (kind, "") for other in found))
+    rest = replace(file, sheets=sheets, remarks=(*file.remarks, *remarks))
+    return ReturnedDownload(sheets=rest, answers=answers, is_unchanged=bool(unchanged) and not found)
+
+
+def _in_all_languages(english: Mapping[str, str]) -> dict[str, str]:
+    """Map each translation of the texts in ``english`` to the code of its text."""
+    return {in_language(text, language): code for code, text in english.items() for language in LANGUAGES}
+
+
+def _remarks(unchanged: int, of_other_kinds: int) -> Iterator[Sentence]:
+    if unchanged:
+        yield Sentence(
+            "Rows that are unchanged since the download, and so were signed before: {rows}.", unchanged
+        )
+    if of_other_kinds:
+        yield Sentence(
+            "Changed rows of another kind, which are left out: {rows}. Import the file once for each kind.",
+            of_other_kinds,
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _DownloadedTable:
+    """A sheet whose first row is read as the header of a download."""
+
+    sheet: Sheet
+    header_row: int
+    fields: Mapping[int, str]
+    """Column to its field. A column that a person has added has none."""
+
+    @classmethod
+    def of(cls, sheet: Sheet, fields_by_header: Mapping[str, str]) -> _DownloadedTable:
+        """Look up the headers in the first row of a sheet."""
+        row = min(sheet.rows)
+        known = ((place, fields_by_header.get(text)) for place, text in sheet.rows[row].items())
+        return cls(sheet=sheet, header_row=row, fields={place: name for place, name in known if name})
+
+    @property
+    def has_first_columns(self) -> bool:
+        """Whether the sheet has all `FIRST_COLUMNS`."""
+        return set(FIRST_COLUMNS) <= set(self.fields.values())
+
+    def changed_rows(self, owner: str) -> Iterator[tuple[int, Mapping[str, str]]]:
+        """Yield each row without a fitting checksum, with its cells by field."""
+        for row, texts in self.sheet.rows.items():
+            cells = {name: texts.get(place, "") for place, name in self.fields.items()}
+            if row != self.header_row and cells.get(CHECKSUM) != row_checksum(owner, cells):
+                yield row, cells
+
+    def with_rows(self, rows: list[int]) -> Sheet:
+        """Return the sheet with only these rows, the columns that they need, and the header."""
+        used = {place for row in rows for place in self.sheet.rows[row]}
+        used -= {place for place, name in self.fields.items() if name in (KIND, CHECKSUM)}
+        kept = {
+            row: {place: text for place, text in self.sheet.rows[row].items() if place in used}
+            for row in (self.header_row, *rows)
+        }
+        return replace(self.sheet, rows={row: cells for row, cells in kept.items() if cells})
+
+    def layout(self, rest: Sheet, about: str, kind: Kind) -> dict[Key, str]:
+        """Return the answers that say what the columns of ``rest`` mean. ``about`` names the sheet."""
+        meanings = meanings_of(kind)
+        known = [(place, name) for place in rest.columns if (name := self.fields.get(place, "")) in meanings]
+        columns = {("column", f"{about}{letters_of(place)}"): name for place, name in known}
+        return columns | {("header", about): str(self.header_row), ("split", about): NOTHING}

@@ -1,0 +1,38 @@
+"""Reads the files that the office and ``pledger portfolio`` save."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Iterable, Sequence
+
+import openpyxl
+
+from pledger.i18n import Language, in_language
+from pledger.imports.downloaded import CHECKSUM, KIND, header_of, title_of_kind
+from pledger.spoken import texts
+
+
+def rows_of(data: bytes, language: Language = "en") -> list[dict[str, str]]:
+    """Return the rows of a CSV file or of all sheets, with codes for headers and kinds, and no empty cell."""
+    if data.startswith(b"PK"):
+        sheets = openpyxl.load_workbook(io.BytesIO(data))
+        return [row for sheet in sheets for row in _rows(sheet.iter_rows(values_only=True), language)]
+    lines = csv.reader(io.StringIO(data.decode("utf-8-sig")), delimiter=";" if language == "ru" else ",")
+    return _rows(lines, language)
+
+
+def _rows(lines: Iterable[Sequence[object]], language: Language) -> list[dict[str, str]]:
+    names = [*reversed(texts()["label"]), KIND, CHECKSUM]
+    fields = {in_language(header_of(name), language): name for name in names}
+    kinds = {in_language(title_of_kind(kind), language): kind for kind in texts()["title"]}
+    header, *body = [*lines] or [[]]
+    rows = [
+        {
+            fields[str(title)]: str(cell)
+            for title, cell in zip(header, line, strict=True)
+            if cell not in (None, "")
+        }
+        for line in body
+    ]
+    return [row | {KIND: kinds[row[KIND]]} for row in rows]
