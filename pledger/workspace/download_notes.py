@@ -49,8 +49,13 @@ def read_downloads(store: SealedStore) -> tuple[DownloadNote, ...]:
 def note_download(store: SealedStore, name: str, day: str, digest: bytes, hashes: Iterable[bytes]) -> None:
     """Remember a file with the records of these ``hashes``. Call this before the file is handed out."""
     prefixes = b"".join(record_hash[:_PREFIX_BYTES] for record_hash in hashes)
-    note = DownloadNote(name=name, day=day, digest=digest, prefixes=prefixes)
-    _NOTES.write(store, (*(known for known in read_downloads(store) if known != note), note))
+    add_downloads(store, [DownloadNote(name=name, day=day, digest=digest, prefixes=prefixes)])
+
+
+def add_downloads(store: SealedStore, notes: Iterable[DownloadNote]) -> None:
+    """Store notes. Each replaces an earlier note of the same file."""
+    by_file = {(note.name, note.digest): note for note in (*read_downloads(store), *notes)}
+    _NOTES.write(store, tuple(by_file.values()))
 
 
 def forget_download(store: SealedStore, note: DownloadNote) -> None:

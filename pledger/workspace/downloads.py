@@ -20,7 +20,7 @@ from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, is_achievement
 from ledger.sentence import Sentence
 from pledger.drafts.cells import is_formula
-from pledger.drafts.rows import UNIT_FIELD
+from pledger.drafts.rows import SCHOOL_FIELDS
 from pledger.errors import Usage
 from pledger.i18n import current, translated
 from pledger.imports.downloaded import CHECKSUM, FIRST_COLUMNS, header_of, row_checksum, title_of_kind
@@ -49,7 +49,6 @@ _TOPIC_OF_KIND = {
     "enrolment": "enrolments",
     "transfer": "leavers",
 }
-_SCHOOL_FIELDS = (UNIT_FIELD, "from_org")
 _COLUMN_CHARS_MAX = 40
 _CELL_START = re.compile(r"(?:^|(?<=[,;\t\r\n]))(?=\W)")
 
@@ -108,7 +107,7 @@ def _table_of(held: Sequence[Held], record_schema: RecordSchema, owner: str) -> 
     titles = {
         kind: translated(title_of_kind(kind)) for kind in dict.fromkeys(record.kind for _, record in held)
     }
-    used = {name for _, record in held for name in record.fields}.difference(_SCHOOL_FIELDS)
+    used = {name for _, record in held for name in record.fields}.difference(SCHOOL_FIELDS)
     fields = dict.fromkeys(
         name for kind in titles for name in record_schema.kinds[kind].fields if name in used
     )

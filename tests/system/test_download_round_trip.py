@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import openpyxl
 import pytest
 
 from cli.terminal.options import now
@@ -98,16 +99,22 @@ def test_a_class_goes_out_and_comes_back(
         assert colleague.ask("import", path)["is_unchanged_download"]
 
     next_term = colleague.file("next.csv", table.read_text(encoding="utf-8-sig").replace('"t1"', '"t2"'))
-    assert "30" in colleague.type("import", next_term, "--yes").stderr, "the attendance is left out"
+    assert "left out: 30." in colleague.type("import", next_term, "--yes").stderr, "the attendance"
     colleague.type("import", next_term, "--set", "kind=attendance_summary", "--yes")
     added = Counter((record.kind, record.fields["term"]) for record in colleague.records())
     assert added == {("subject_result", "t2"): 60, ("attendance_summary", "t2"): 30}
+
+    edited = openpyxl.load_workbook(workbook)
+    edited.worksheets[1]["E4"] = "City Cup"
+    edited.save(workbook)
+    clerk.type("import", workbook, "--yes")
+    assert [record.fields["title"] for record in clerk.entries()[-1].records] == ["City Cup"]
 
     rename(clerk, "001", "=1+1")
     with unlocked_office(clerk.home) as office:
         open_class(office, "10A")
         office.press("all-csv")
         names = [row["name"] for row in rows_of(office.saved)]
-        assert len(names) == len(rows) and "'=1+1" in names
+        assert len(names) == len(rows) + 1 and "'=1+1" in names
         office.get("import")
         assert "There is nothing to add" in office.press("Next", {"file": ("10A.csv", office.saved)})

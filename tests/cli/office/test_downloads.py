@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import io
+import shutil
+from pathlib import Path
 
 import openpyxl
 import pytest
 
+from pledger.workspace.download_notes import read_downloads
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, colleague_of, live_records
 from tests.support.downloads import rows_of
@@ -63,6 +66,15 @@ def test_a_download_with_a_record_of_the_wrong_child_is_named(clerk: Clerk) -> N
     refile(clerk, live_records(clerk, "subject_result")[0].hash.hex(), "7b-01")
     told = ["7a.csv" in "".join(clerk.type("outbox", "send").output.split()) for _ in range(2)]
     assert told == [True, False]
+
+
+def test_a_restored_workspace_remembers_the_downloads(clerk: Clerk) -> None:
+    clerk.type("portfolio", "7a-01", "-o", clerk.folder / "7a-01.csv")
+    (stick := clerk.folder / "stick").mkdir()
+    clerk.type("staff", "backup", stick)
+    shutil.rmtree(clerk.home)
+    clerk.type("staff", "restore", stick)
+    assert [Path(note.name).name for note in read_downloads(clerk.store())] == ["7a-01.csv"]
 
 
 def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> None:
