@@ -74,7 +74,7 @@ def test_a_restored_workspace_remembers_the_downloads(clerk: Clerk) -> None:
     clerk.type("staff", "backup", stick)
     shutil.rmtree(clerk.home)
     clerk.type("staff", "restore", stick)
-    assert [Path(note.name).name for note in read_downloads(clerk.store())] == ["7a-01.csv"]
+    assert [Path(note.name).name for note in read_downloads(clerk.store)] == ["7a-01.csv"]
 
 
 def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> None:
