@@ -109,3 +109,9 @@ def test_a_list_of_refusals_does_not_double_its_answer() -> None:
 def test_any_text_is_read_and_stays_bounded(text: str) -> None:
     assert len(unpack(text)) <= max(len(text), CHARS_MAX)
     assert restore_sentence(text, {text: text}) == text
+
+
+def test_a_stored_sentence_keeps_its_plural_within_the_same_bound() -> None:
+    assert unpack(pack(Sentence("{count} entry", 12, plural="{count} entries"))) == "12 entries"
+    with pytest.raises(ValueError, match="no sentence"):
+        from_value(["{count}", {"count": 2, "long": "x" * 1000, "plural": "{long}" * 1000}])
