@@ -15,7 +15,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command
-from ledger.errors import MissingData
+from ledger.errors import LedgerError, MissingData
 from ledger.governance.roster import Roster, parse_roster
 from ledger.log.layout import (
     PIECES_MAX,
@@ -37,8 +37,10 @@ from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.archive import eras_of
 from pledger.dossier.histories import PublishedBranch, read_branch, read_branches, two_histories
 from pledger.dossier.publishing import publish
-from pledger.dossier.sources import branches_in
+from pledger.dossier.sources import HttpSource, branches_in
 from pledger.errors import Rewritten
+from pledger.i18n import say
+from pledger.workspace.public_log import ask_agency
 
 
 class _CombinedSource:
@@ -58,6 +60,13 @@ class _CombinedSource:
     def names(self) -> list[str] | None:
         """Return None, because the combined sources cannot list their files."""
         return None
+
+    def is_own_node(self, agency: str) -> bool:
+        """Return whether an agency's log comes from a node that says it is the agency's own."""
+        source = self._by_agency.get(agency)
+        with contextlib.suppress(LedgerError):  # a plain web server has no status
+            return isinstance(source, HttpSource) and ask_agency(source.client) == agency
+        return False
 
     def branches(self, origin: Origin) -> list[str]:
         """Name a forked log's further branches, from the source that was chosen for the log."""
@@ -104,8 +113,8 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
     A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
     a schedule. Any web server or object store can serve that folder; pledger verify takes its address.
 
-    The command fails if two sources, or a source and the folder, have different histories of a log. The
-    folder then keeps both.
+    The command fails if two sources, or a source and the folder, have different histories of a log, or if
+    an agency has gone back. The folder loses nothing.
     """
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
     write = _write_dossier if is_dossier else _write_folder
@@ -129,15 +138,21 @@ def _write_dossier(gathered: _GatheredLogs, target: str, step: Progress) -> tupl
 
 
 def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
-    """Copy the files that a folder lacks; return what was written, for ``--json`` and in words."""
+    """Copy the files that a folder lacks; return what was written, for ``--json`` and in words.
+
+    Raise `Rewritten` for a second history, and if an agency's own node has less of its log than the folder.
+    """
     result = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
     if result.rewrites:
         raise Rewritten("{problem}. Both are kept in {folder}", joined("; ", result.rewrites), target)
-    count = result.files
-    return {
-        "published": target,
-        "new_files": count,
-    }, f"{target}: {count} new files of ledger {gathered.ledger}"
+    for origin in result.behind:
+        if gathered.source.is_own_node(origin.agency):
+            raise Rewritten(
+                "{origin}: its own node lacks entries that it has signed; {folder} keeps them", origin, target
+            )
+        output.remark(say("note: {origin}: the source lacks entries that {folder} has", origin, target))
+    value = {"published": target, "new_files": result.files, "behind": list(map(str, result.behind))}
+    return value, f"{target}: {result.files} new files of ledger {gathered.ledger}"
 
 
 @contextlib.contextmanager

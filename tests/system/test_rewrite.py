@@ -136,6 +136,10 @@ def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
         for agency in agencies:
             shutil.rmtree(agency.directory / "data")
             shutil.move(base / f"{agency.name}.old", agency.directory / "data")
+        with running_with():
+            assert "its own node lacks" in say(
+                "export", "--from", district.url, "-o", base / "newspaper", code=1
+            )
         with running_with("other", "another"):
             yield Rewrite(district, base, policy)
 
@@ -158,6 +162,7 @@ def test_the_monitor_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
 def test_the_witness_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
     district, demand = rewrite.district, ("--witnesses", rewrite.policy)
     wait_for(lambda: "notary: it has cosigned another history" in refusal(district), "the refusal")
+    assert "notary does not cosign" in say("node", "status", "--url", district.url)
     assert problems(verified(district, district.url, *demand)) == {("log.unwitnessed", "test/district/1")}
     assert verified(district, rewrite.kept / "yesterday.zip", *demand)["verdict"] == "verified"
 

@@ -32,3 +32,10 @@ def test_two_sources_are_compared_at_any_sizes(removed: int, added: int, code: i
     one, other = folder_with(before, tmp_path / "one"), folder_with(after, tmp_path / "other")
     say("export", "--from", one, "--from", other, "-o", tmp_path / "dossier.zip", code=code)
     assert (tmp_path / "dossier.zip").exists() == (code == 0)
+
+
+def test_a_mirror_that_is_behind_is_named_and_no_fault(tmp_path: Path) -> None:
+    _, longer, shorter = rewritten(1, 0)
+    say("export", "--from", folder_with(longer, tmp_path / "longer"), "-o", tmp_path / "copy")
+    answer = ask("export", "--from", folder_with(shorter, tmp_path / "shorter"), "-o", tmp_path / "copy")
+    assert answer["behind"] == ["test/district/1"]
