@@ -130,9 +130,7 @@ class Monitor:
             result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
         found.answered.add(url)
         found.confirmed |= result.confirmed
-        found.observations += [
-            Observation("alarm", "rewrite", _about(url, error)) for error in result.rewrites
-        ]
+        found.observations += [Observation("alarm", "rewrite", str(error)) for error in result.rewrites]
 
     def _stalled_logs(
         self, verified: Verified, roster: Roster, found: Round, hour: int
@@ -163,7 +161,8 @@ def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:
 
 
 def _about(url: str, error: LedgerError) -> str:
-    return Sentence("{url}: {problem}", url, error)
+    """Return the text of an error, with the node's address unless the text has it."""
+    return str(error) if url in str(error) else Sentence("{url}: {problem}", url, error)
 
 
 def _verified_news(

@@ -128,7 +128,8 @@ class VerifiedCopy:
             (problem.code, pack(Sentence("{origin}: {problem}", problem.log or COPY, problem)))
             for problem in found.report.problems
         ]
-        warnings = tuple(map(pack, found.report.warnings))
+        unasked = {log.unchecked_witnesses for agency in found.agencies for log in agency.logs}
+        warnings = tuple(pack(text) for text in found.report.warnings if text not in unasked)
         return Verified(
             rosters=len(rosters), sizes=sizes, logs=logs, problems=tuple(problems), warnings=warnings
         )
