@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ledger import codec
-from ledger.errors import UNKNOWN_FORMAT, Malformed, Violation
+from ledger.errors import UNKNOWN_FORMAT, LaterLeaf, Malformed, Violation
 from ledger.records.entry import Entry, Header, entry_of, public_hash, records_root
 from ledger.rules import violation
 from ledger.tlog import merkle
@@ -78,6 +78,12 @@ def later_version(raw: bytes) -> int | None:
     Every version begins as a list of at most 15 items whose first item is the version, below 128.
     """
     return raw[1] if len(raw) > 1 and 0x91 <= raw[0] <= 0x9F and VERSION < raw[1] <= 0x7F else None
+
+
+def check_version(raw: bytes) -> None:
+    """Raise `LaterLeaf` if a later version of the program has written a leaf."""
+    if (version := later_version(raw)) is not None:
+        raise LaterLeaf("an entry of format version {version}: upgrade this program", version)
 
 
 def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:

@@ -11,17 +11,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from ledger.crypto import VerifyMany, is_signature
-from ledger.errors import LedgerError, Malformed, MissingData, VerificationError, Violation
+from ledger.errors import LaterLeaf, LedgerError, Malformed, MissingData, VerificationError, Violation
 from ledger.governance.authorization import SignedCard, gives_no_right
 from ledger.governance.roster import Roster
 from ledger.log.layout import Source
-from ledger.log.leaf import Leaf, own_violations, parse_leaf
+from ledger.log.leaf import Leaf, check_version, later_version, own_violations, parse_leaf
 from ledger.log.state import JudgedLeaf
 from ledger.origin import Head, Origin, Place, parse_origin
 from ledger.records.credential import SignedAward
 from ledger.rules import RULES, check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
+from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
 from ledger.tlog.policy import NO_QUORUM, check_quorum, parse_policy
 from ledger.tlog.proof import HEADER, TlogProof, check_proof, parse_proof
@@ -210,6 +211,8 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
     """
     try:
         leaf, checkpoint, record_proof = _verify_proof_bytes(data, key)
+    except LaterLeaf as error:
+        return problem_report(ledger_id, "leaf.version", str(error))
     except LedgerError as error:
         return problem_report(ledger_id, "record.proof", str(error))
     unchecked = [SINCE, NOT_OPEN] if record_proof else [NEWER]
@@ -263,6 +266,9 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
 def _verify_proof_bytes(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProof | None]:
     """Verify a proof with the log's key; return leaf, checkpoint and any record proof, or raise an error."""
     proof = parse_proof(data)
+    if proof.extra and later_version(proof.extra):
+        check_proof(proof, leaf_hash(proof.extra), key)
+        check_version(proof.extra)
     try:
         leaf = parse_leaf(proof.extra or b"")
     except Malformed:

@@ -18,10 +18,10 @@ from dataclasses import dataclass, replace
 from itertools import islice, zip_longest
 
 from ledger.crypto import VerifyMany
-from ledger.errors import LaterLeaf, Malformed, MissingData, Refused, VerificationError
+from ledger.errors import Malformed, MissingData, Refused, VerificationError
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
-from ledger.log.leaf import later_version, parse_leaf
+from ledger.log.leaf import check_version, later_version, parse_leaf
 from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, open_checkpoint
@@ -136,18 +136,12 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
 
     Raise `Refused` or `VerificationError` if the leaf is not valid.
     """
-    _check_version(opening)
+    check_version(opening)
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
     key = log_key(opened)
     if key is None:
         raise Refused(judged.violations) if judged.violations else VerificationError("no opening at index 0")
     return key
-
-
-def _check_version(raw: bytes) -> None:
-    """Raise `LaterLeaf` if a later version of the program has written a leaf."""
-    if (version := later_version(raw)) is not None:
-        raise LaterLeaf("an entry of format version {version}: upgrade this program", version)
 
 
 class Replica:
@@ -224,7 +218,7 @@ class Replica:
                 tree.append(leaf_hash(raw))
             checkpoint, _ = open_checkpoint(pulled.note, key)
             self._check_root(replace(self.state, tree=tree), checkpoint, pulled.consistency)
-        _check_version(later)
+        check_version(later)
 
     def _extend(
         self, pulled: PulledLeaves, check_signatures: VerifyMany
@@ -440,7 +434,7 @@ class ReplicaIndex:
         """
         if origin.era == 1:
             return Replica(self._database, self._store, self._logs.empty(origin))
-        _check_version(opening)
+        check_version(opening)
         reconcile = reconcile_of(parse_leaf(opening).entry)
         if reconcile is None:
             raise Malformed("the first entry of {origin} does not say what it keeps", origin)

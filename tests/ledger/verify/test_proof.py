@@ -220,6 +220,16 @@ def test_a_receipt_of_an_unsigned_entry_is_refused(world: World) -> None:
     assert codes(report) == ["record.proof"]
 
 
+def test_the_receipt_of_a_later_leaf_asks_for_an_upgrade_if_the_log_has_it() -> None:
+    twin = World()
+    log, later = twin.logs["district"], b"\x97\x02 whatever a later program writes"
+    log.append(later)
+    text, proof = policy(twin, log.key("log").public_key), receipt(log, 2)
+    for extra, rule in ((later, "leaf.version"), (later + b"!", "record.proof")):
+        data = format_proof(dataclasses.replace(proof, extra=extra))
+        assert codes(verify_with_key(data, twin.ledger_id, text)) == [rule]
+
+
 def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
     twins = [World(), World()]
     for number, twin in enumerate(twins):

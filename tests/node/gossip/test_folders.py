@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from ledger.errors import LaterLeaf
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.ledger import quiet, verify
 from node.gossip.folders import FolderPulls
@@ -131,6 +132,8 @@ def test_a_signed_leaf_of_a_later_format_asks_for_an_upgrade(apart: Net) -> None
     log.append(later)
     signed = found_with(log.files())
     assert signed["upgrade"] == "district" and "not being updated" not in signed.get("others", "")
+    with pytest.raises(LaterLeaf, match="this node needs an upgrade"):
+        centre.node.witnessing.witness.cosign_held(log.checkpoint(), HOUR * 3600)
 
 
 @pytest.mark.slow
