@@ -18,7 +18,15 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, explain, verify_ledger
+from cli.terminal.ledger_verdict import (
+    AuditOutcome,
+    Demands,
+    added_lines,
+    explain,
+    fault_of,
+    meaning_of,
+    verify_ledger,
+)
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -200,8 +208,9 @@ def _show_verdict(
     value = report.value()
     if outcome is not None and outcome.added is not None:
         value["added"] = [asdict(change) for change in outcome.added]
-    explanation = [] if outcome is None else [*explain(report), *added_lines(outcome.added)]
-    _show_report(target, value, explanation, [*notes, *trust.limits(report.founders)])
+    meaning = [meaning_of(report)] if outcome is not None and report.logs else []
+    explanation = [] if outcome is None else [*explain(outcome.audit), *added_lines(outcome.added)]
+    _show_report(target, value, meaning, explanation, [*notes, *trust.limits(report.founders)])
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
@@ -241,9 +250,14 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
 
 
 def _show_report(
-    target: str, report: dict[str, Any], explanation: Sequence[str], notes: Sequence[str]
+    target: str,
+    report: dict[str, Any],
+    meaning: Sequence[str],
+    explanation: Sequence[str],
+    notes: Sequence[str],
 ) -> None:
-    """Print the verifier's report, as text or as JSON."""
+    """Print the verifier's report, as text or as JSON. ``meaning`` stands before the table of logs, and
+    ``explanation`` after it."""
     logs = [[log["origin"], log["size"], log["certified_size"], log["root"]] for log in report["logs"]]
     problems = [
         [
@@ -251,7 +265,7 @@ def _show_report(
             problem["log"] or "-",
             "" if problem["index"] is None else problem["index"],
             translated_under(problem["code"], problem["text"]),
-            problem["fault"],
+            fault_of(problem["code"], problem["fault"]),
         ]
         for problem in report["problems"][:PROBLEMS_SHOWN]
     ]
@@ -265,6 +279,7 @@ def _show_report(
         problem["code"] == "leaf.version" for problem in report["problems"]
     ):
         parts.append(say("Upgrade this program: a later version has written some entries."))
+    parts += meaning
     if report["verdict"] == "verified":
         parts.append(say("Not checked: {list}.", joined("; ", report["unchecked"])))
     if "shown" in report:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.terminal.ledger_verdict import MEANINGS, AuditOutcome, Demands, added_lines
+from cli.terminal.ledger_verdict import FORK_RULES, AuditOutcome, Demands, added_lines, fault_of, meaning_of
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance.authorization import valid_grants
@@ -58,7 +58,8 @@ class AgencyPart:
 
     title: str
     log: LogVerifier
-    entries: int
+    sizes: Mapping[int, int]
+    """The number of entries that count, by era."""
     first_day: int
     bars: Sequence[Bar]
     repairs: Sequence[tuple[int, Reconcile]]
@@ -86,6 +87,7 @@ def draw_report(
         say=say,
         say_word=say_word,
         spoken=spoken,
+        fault_of=fault_of,
         translated=translated,
         translated_under=translated_under,
         day=_day_text,
@@ -93,20 +95,17 @@ def draw_report(
         version=VERSION,
         now=now,
         place=place,
+        ledger=audit.rosters[0].ledger if audit.rosters else "",
         file_hash=hash_file(Path(place)).hex() if Path(place).is_file() else "",
         report=report,
-        meaning=translated(MEANINGS[report.verdict]),
+        meaning=meaning_of(report),
         demands=demands,
         added=added_lines(outcome.added),
         limits=limits,
         titles=titles,
         parts=[_part(titles[agency.agency], agency, agency.log) for agency in audit.agencies if agency.log],
         without_log=[titles[agency.agency] for agency in audit.agencies if not agency.log],
-        forked={
-            problem.log.split("/")[1]
-            for problem in report.problems
-            if problem.code in {"log.forked", "log.rewritten"}
-        },
+        forked={problem.log.split("/")[1] for problem in report.problems if problem.code in FORK_RULES},
         reasons=REASON_TEXTS,
         rows_max=ROWS_MAX,
         width=WIDTH,
@@ -124,7 +123,7 @@ def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
     return AgencyPart(
         title=title,
         log=log,
-        entries=before,
+        sizes={branch.origin.era: size for branch, size in history},
         first_day=growth[0][1] if growth else 0,
         bars=list(_bars([(era, count) for era, _, count in growth])),
         repairs=[(branch.origin.era, branch.reconcile) for branch, _ in history if branch.reconcile],

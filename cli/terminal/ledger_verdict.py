@@ -20,7 +20,7 @@ from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
 from pledger.i18n import say, translated
 
-MEANINGS = {
+_MEANINGS = {
     "verified": Sentence(
         "No entry was changed, and each author had the right to write. The logs have only hashes of the "
         "pupils' records, so nothing is said about their content."
@@ -28,7 +28,8 @@ MEANINGS = {
     "incomplete": Sentence("Nothing is false, but something is missing: see the problems."),
     "failed": Sentence("Something is false: see the problems, and whose fault they are."),
 }
-"""What each verdict means."""
+FORK_RULES = frozenset({"log.forked", "log.rewritten"})
+"""The rules that say that an agency has signed two histories."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,8 +85,21 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new)
 
 
-def explain(report: Report) -> list[str]:
+def meaning_of(report: Report) -> str:
     """Return what the verdict on a whole ledger means, for somebody who knows nothing of logs."""
+    if any(problem.code in FORK_RULES for problem in report.problems):
+        return say("An agency has signed two different histories of its log: see the problems.")
+    return translated(_MEANINGS[report.verdict])
+
+
+def fault_of(rule: str, fault: str) -> str:
+    """Return whose fault a problem is for people. The report's format has no word for nobody."""
+    return "nobody" if rule == "leaf.version" else fault
+
+
+def explain(audit: Audit) -> list[str]:
+    """Return what the numbers in the table of logs mean."""
+    report = audit.report
     if not report.logs:
         return []
     size = say(
@@ -97,7 +111,9 @@ def explain(report: Report) -> list[str]:
             plural="the logs of {count} agencies",
         ),
     )
-    return [size, translated(MEANINGS[report.verdict])]
+    if len(audit.rosters[-1].agencies) == 1:
+        return [size, say("Only other agencies can certify an entry, and this ledger has no others.")]
+    return [size, say("An entry is certified once enough agencies have cosigned it.")]
 
 
 def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:

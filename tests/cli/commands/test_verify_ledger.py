@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from pathlib import Path
 
 from ledger.governance.events import Revoke
@@ -45,11 +46,18 @@ def test_the_verdict_is_said_in_plain_words(tmp_path: Path) -> None:
     assert "bodies" not in printed and "withheld" not in printed
 
 
+def test_an_agency_that_is_alone_is_told_why_nothing_is_certified(tmp_path: Path) -> None:
+    world = World(("sport",))
+    printed = say("verify", folder_with(world.tree(), tmp_path), "--ledger", world.ledger_id.hex())
+    assert printed.splitlines()[1].startswith("No entry was changed") and "has no others" in printed
+
+
 def test_a_later_format_asks_for_an_upgrade(tmp_path: Path) -> None:
     world = World()
     world.logs["sport"].append(b"\x97\x02 whatever a later program writes")
     printed = say("verify", folder_with(world.tree(), tmp_path), "--ledger", world.ledger_id.hex(), code=3)
     assert printed.startswith("INCOMPLETE") and printed.splitlines()[1].startswith("Upgrade this program")
+    assert re.search(r"^leaf.version .* nobody *$", printed, re.MULTILINE)
 
 
 def test_progress_counts_all_logs_together(tmp_path: Path) -> None:
@@ -69,7 +77,7 @@ def test_the_report_tells_of_a_repaired_fork_and_of_the_rights(tmp_path: Path) -
     say("verify", dossier, "--ledger", kept.world.ledger_id.hex(), "--report", page)
     text = page.read_text("utf-8")
     assert "<h1>Verified</h1>" in text and hashlib.sha256(dossier.read_bytes()).hexdigest() in text
-    assert "Entries moved into it: 2" in text and "the log had two histories" in text
+    assert "from the closed histories: 2;" in text and "the log had two histories" in text
     assert "revoked on 6 Sep 2026" in text and 'class="even"' in text
     assert "<script" not in text
 
@@ -77,7 +85,8 @@ def test_the_report_tells_of_a_repaired_fork_and_of_the_rights(tmp_path: Path) -
 def test_a_failed_verification_has_a_report_too(tmp_path: Path) -> None:
     page = tmp_path / "report.html"
     say(*words_for(tmp_path, 1, 2), "--report", page, code=1)
-    assert "has signed two different histories" in page.read_text("utf-8")
+    text = page.read_text("utf-8")
+    assert "has signed two different histories" in text and '<svg class="rosette"' not in text
 
 
 def test_log_reads_a_dossier(tmp_path: Path) -> None:
