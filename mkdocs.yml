@@ -43,6 +43,8 @@ markdown_extensions:
 nav:
   - Start:
       - What pledger is: index.md
+      - Installing and first commands: repository/README.md
+      - Tutorial: TUTORIAL.md
   - Guides:
       - School staff:
           - The school office: STAFF.md
@@ -87,7 +89,7 @@ nav:
       - Threats: THREATS.md
       - Promises to families: PROMISES.md
       - Architecture: ARCHITECTURE.md
-      - Decisions: adr/index.md
+      - Decisions: adr/README.md
       - Performance: PERFORMANCE.md
       - Scale: SCALE.md
   - Changelog: repository/CHANGELOG.md

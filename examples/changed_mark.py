@@ -1,11 +1,13 @@
 """Follows a mark that a teacher has changed in the school's own system: python changed_mark.py"""
 
 import os
+from datetime import date
 
 from pledger import Fact, Rejected, Workspace
 
 school = Workspace(os.environ["PLEDGER_HOME"], passphrase=os.environ["PLEDGER_PASSPHRASE"])
-term = {"school_year": "2026/2027", "term": "t1", "scale": "gcse", "result_type": "term"}
+year = date.today().year - (date.today().month < 9)
+term = {"school_year": f"{year}/{year + 1}", "term": "t1", "scale": "gcse", "result_type": "term"}
 try:
     school.append(Fact("p2", "subject_result", {**term, "subject_title": "History", "value": "7"}))
 except Rejected as rejected:

@@ -8,11 +8,12 @@ from pathlib import Path
 from pledger import Fact, Newcomer, Notice, Workspace
 
 school = Workspace(os.environ["PLEDGER_HOME"], passphrase=os.environ["PLEDGER_PASSPHRASE"])
-first_day = date(2026, 9, 1)
+year = date.today().year - (date.today().month < 9)
+first_day = date(year, 9, 1)
 notice = Notice(Path(sys.argv[1]).read_bytes(), shown_on=first_day)
 school.enrol(Newcomer("p2", "Ada Byron", "10A", since=first_day, how="new"), notice=notice)
 
-term = {"school_year": "2026/2027", "term": "t1", "scale": "gcse", "result_type": "term"}
+term = {"school_year": f"{year}/{year + 1}", "term": "t1", "scale": "gcse", "result_type": "term"}
 marks = {"Art and design": "9", "History": "6"}
 facts = [
     Fact("p2", "subject_result", {**term, "subject_title": subject, "value": mark})

@@ -18,6 +18,7 @@ SAID: dict[Language, dict[str, str]] = {
         "title": "Commands",
         "common": "`--help` prints the same texts. Replace words in capitals. "
         "All commands have these options:",
+        "completion": "Bash completes commands after {}; there are also `zsh_source` and `fish_source`.",
         "examples": "For example:",
         "required": "Required.",
         "default": "Default",
@@ -26,6 +27,7 @@ SAID: dict[Language, dict[str, str]] = {
         "title": "Команды",
         "common": "Те же тексты выводит `--help`. Слова заглавными буквами нужно заменить. "
         "Эти параметры есть у всех команд:",
+        "completion": "Bash дополняет команды после {}; есть также `zsh_source` и `fish_source`.",
         "examples": "Например:",
         "required": "Обязателен.",
         "default": "По умолчанию",
@@ -41,6 +43,7 @@ def page(language: Language) -> Iterator[str]:
     yield SAID[language]["common"]
     yield "\n".join(_option(param, language) for param in pledger.params if param.opts[0] in COMMON)
     yield in_language(EXIT_CODES, language)
+    yield SAID[language]["completion"].format('`eval "$(_PLEDGER_COMPLETE=bash_source pledger)"`')
     for heading, section in SECTIONS.items():
         yield f"## {in_language(heading, language)}"
         for name in section:

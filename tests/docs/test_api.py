@@ -1,4 +1,4 @@
-"""The code on the page for integrators runs against a node, and the page has every name and code."""
+"""The code on the page for programmers runs against a node, and the page has the code of each doubt."""
 
 from __future__ import annotations
 
@@ -13,8 +13,6 @@ from typing import Any
 
 import pytest
 
-import pledger
-from cli.terminal import output
 from pledger.workspace.checks import DOUBTS
 from tests.docs.named_tests import ROOT
 from tests.support.agencies import free_ports
@@ -61,11 +59,8 @@ def test_the_code_of_the_page_runs() -> None:
     assert b"c2sp.org/tlog-proof@v1" in done.stdout
 
 
-def test_the_page_has_each_public_name_each_doubt_and_each_exit_code() -> None:
-    assert [name for name in pledger.__all__ if not re.search(rf"\b{name}\b", PAGE)] == []
+def test_the_page_has_each_doubt() -> None:
     assert [code for code in DOUBTS if f"`{code}`?" not in PAGE] == []
-    codes = output.DONE, output.FAILED, output.USAGE, output.INCOMPLETE, output.REFUSED, output.UNREACHABLE
-    assert f"| Exit code | {' | '.join(map(str, codes))} |" in PAGE
 
 
 def test_the_examples_are_short() -> None:

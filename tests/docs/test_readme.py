@@ -8,84 +8,34 @@ from __future__ import annotations
 import re
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from pledger.i18n import Language, in_language
-from tests.support.agencies import REPOSITORY, wait_for
+from pledger.i18n import Language
+from tests.docs.newcomer import NAMES, Newcomer
+from tests.support.agencies import REPOSITORY
 from tests.support.terminal import Terminal, terminal
 
 README = (REPOSITORY / "README.md").read_text("utf-8")
 TRY, FIVE, SECOND, PYTHON = re.findall(r"(?ms)^```(?:sh|python)\n(.*?)^```$", README)
-PASSPHRASE, OUTSIDERS = "four words of my own", "what only the notary knows"
-NAMES = {"en": ("Wrenshire County Council", "St Brendan's School"), "ru": ("Отдел образования", "Школа № 7")}
 VERIFIED = {"en": "VERIFIED", "ru": "ПРОВЕРЕНО"}
-PRINTED = {"INVITATION": r"http\S+#[a-z2-7]{106}", "CODE": r": ((?:\w{4,5}-){3,4}\w{4,5})\s"}
-"""How each word in capitals looks when a command prints it."""
-
-
-class Newcomer:
-    """Knows the answers to the commands' questions, and remembers what the commands have printed."""
-
-    def __init__(self, home: Path, language: Language) -> None:
-        self._home, self._language = home, language
-        self.known: dict[str, str] = {}
-        self._passphrase = ""
-        agency, school = NAMES[language]
-        plain = {
-            "Name of the agency that runs the node": agency,
-            "Name of the school": school,
-            "Its town (or nothing)": "",
-            "Its telephone, for families (or nothing)": "01632 960123",
-            "Has the family been given this notice?": "y",
-            "Vote for version {version} of the roster?": "y",
-            "Join the ledger with this roster?": "y",
-        }
-        self.answers: dict[str, Callable[[str], str]] = {
-            self.words(question): lambda _, answer=answer: answer for question, answer in plain.items()
-        }
-        heard = self.words("Check code of the recovery key, as its holder reads it to you")
-        self.answers[heard] = lambda _: self.known["RECOVERY_CODE"]
-        self.secrets = {
-            self.words("Passphrase for {what}"): self._passphrase_for,
-            self.words("Repeat for confirmation"): lambda _: self._passphrase,
-            "Password": lambda _: PASSPHRASE,
-        }
-
-    def words(self, question: str) -> str:
-        """Return the first words of a question, in the person's language."""
-        return in_language(question, self._language).partition("{")[0]
-
-    def _passphrase_for(self, question: str) -> str:
-        """Return the own passphrase, the outsider's, or a root key's from the sheet beside that key."""
-        self._passphrase = OUTSIDERS if "recovery.key" in question else PASSPHRASE
-        if key := re.search(r"\S*root\.key", question):
-            sheet = (self._home / key[0]).parents[1] / "passphrases.txt"
-            self._passphrase = re.findall(r"(?m)^ +(.*)", sheet.read_text("utf-8"))[0]
-        return self._passphrase
-
-    def follow(self, shell: Terminal, line: str) -> str:
-        """Type a line of README, and return the screen. The comment says what it prints, or when it works."""
-        command, _, comment = line.partition(" # ")
-        command = re.sub(r"\b[A-Z_]{4,}\b", lambda word: self.known[word[0]], command)
-        attempts = [shell.type(command)]
-        if "after a few seconds" in comment:
-            wait_for(lambda: attempts[-1][0] == 0 or attempts.append(shell.type(command)), command)
-        code, screen = attempts[-1]
-        assert code == 0, screen
-        for word in re.findall("prints .* ([A-Z_]+)$", comment):
-            self.known[word] = re.findall(PRINTED[word.removeprefix("RECOVERY_")], screen)[0]
-        return screen
 
 
 def test_readme_shows_things_in_the_order_in_which_a_newcomer_needs_them() -> None:
-    marks = ("pledger keeps", "![", "make demo", "make test", "pledger init", "gossip\n", "```python")
+    marks = ("pledger keeps", "![", "make demo", "make test", "pledger init", "agency joins\n", "```python")
     assert sorted(marks, key=README.index) == list(marks)
-    assert (len(FIVE.splitlines()), len(PYTHON.splitlines())) == (5, 8)
+    assert (len(FIVE.splitlines()), len(PYTHON.splitlines())) == (5, 9)
     links = re.findall(r"\]\(([^)#]+)\)", README)
     assert [link for link in links if not (REPOSITORY / link).exists()] == []
+
+
+def test_no_example_for_newcomers_has_a_fixed_date() -> None:
+    """A ledger refuses a day before the enrolment, and a school year whose retention has ended."""
+    pages = [README, *((REPOSITORY / "docs" / name).read_text("utf-8") for name in ("TUTORIAL.md", "API.md"))]
+    code = re.findall(r"(?ms)^```.*?^```", "".join(pages))
+    code += [path.read_text("utf-8") for path in (REPOSITORY / "examples").glob("*.*")]
+    assert re.findall(r"\b20\d\d\b", "".join(code)) == []
 
 
 def test_make_knows_the_first_commands() -> None:
@@ -123,6 +73,7 @@ def go_on(person: Newcomer, shell: Terminal, home: Path) -> None:
     """Let a second agency join, and run the lines of Python."""
     screens = [person.follow(shell, line) for line in SECOND.splitlines()]
     print(*screens, sep="\n")  # noqa: T201
-    assert "VERIFIED" in screens[-1] and "portfolio/lyceum/1" in screens[-1]
+    assert "VERIFIED" in screens[-2] and "portfolio/lyceum/1" in screens[-2]
+    assert (home / "audit/copy/log/lyceum").is_dir()
     (home / "prize.py").write_text(PYTHON)
     assert re.search(r"(?s)cosigned by [^\n]*lyceum.*\nverified", person.follow(shell, "python prize.py"))

@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.named_tests import ROOT
+from tests.docs.named_tests import DOCUMENTS, ROOT
 
-DOCUMENTS = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("*/README.md")]
 _SEPARATOR = re.compile(r"\|(?: ?:?-+:? ?\|)+")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import date
@@ -80,6 +81,12 @@ def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:
         answer, made = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
     assert not answer.errors, answer.errors
     return [HeldSlip(clerk.agency.url, slip.seed) for slip in made]
+
+
+def printed_slips(html: str, url: str) -> list[HeldSlip]:
+    """Return the slips on a page of the office, by the groups of digits that a family would type."""
+    printed = (re.findall(r"\d{6}", text) for text in re.findall(r'class="groups">([\d <br>]+)<', html))
+    return [HeldSlip(url, b"".join((int(group) // 11).to_bytes(2) for group in groups)) for groups in printed]
 
 
 def in_json(value: Any) -> Json:

@@ -63,7 +63,7 @@ def _put(files: Files, config: MkDocsConfig, name: str, content: str) -> None:
 def _page_of(path: Path) -> Path:
     """Return where a file or folder of the repository would stand in ``docs``."""
     if path.is_relative_to(DOCS):
-        return path / "index.md" if path.is_dir() else path
+        return path
     return DOCS / "repository" / f"{path.relative_to(ROOT).as_posix().removesuffix('.md')}.md"
 
 
@@ -89,6 +89,7 @@ def _with_site_links(text: str, source: Path) -> tuple[str, set[Path]]:
     def replace(link: re.Match[str]) -> str:
         if not link["path"] or not (target := (folder / link["path"]).resolve()).exists():
             return link[0]
+        target = target / "README.md" if (target / "README.md").exists() else target
         targets.add(target)
         return f"]({os.path.relpath(_page_of(target), _page_of(source).parent)}{link['anchor'] or ''})"
 

@@ -13,7 +13,7 @@ from ledger.records.slip import slip_key
 from pledger.workspace.paper import family_of
 from pledger.workspace.slips import OPENED
 from tests.support.clerks import RESULTS, Clerk, colleague_of, give_names
-from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.family_slips import printed_slips, slips_of
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import chosen, open_pupil, press_record
 from tests.support.pupil_changes import at_work
@@ -36,9 +36,8 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("classes")
         office.press("7а: make and print 2")
-        for printed in re.findall(r'class="groups">([\d <br>]+)<', office.html):
-            groups = re.findall(r"\d{6}", printed)
-            HeldSlip(clerk.agency.url, b"".join((int(group) // 11).to_bytes(2) for group in groups)).open()
+        for slip in printed_slips(office.html, clerk.agency.url):
+            slip.open()
         office.get("classes")
         assert "have opened a slip already" in office.press("7а: make and print 2")
         assert "7а: make and print" not in office.get("classes")

@@ -1,0 +1,70 @@
+"""A person who types the commands of README or the tutorial into a terminal."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+from pledger.i18n import Language, in_language
+from tests.support.agencies import wait_for
+from tests.support.terminal import Terminal
+
+PASSPHRASE, OUTSIDERS = "four words of my own", "what only the notary knows"
+NAMES = {"en": ("Wrenshire County Council", "St Brendan's School"), "ru": ("Отдел образования", "Школа № 7")}
+PRINTED = {"INVITATION": r"http\S+#[a-z2-7]{106}", "CODE": r": ((?:\w{4,5}-){3,4}\w{4,5})\s"}
+"""How each word in capitals looks when a command prints it."""
+
+
+class Newcomer:
+    """Knows the answers to the commands' questions, and remembers what the commands have printed."""
+
+    def __init__(self, home: Path, language: Language) -> None:
+        self._home, self._language = home, language
+        self.known: dict[str, str] = {}
+        self._passphrase = ""
+        agency, school = NAMES[language]
+        plain = {
+            "Name of the agency that runs the node": agency,
+            "Name of the school": school,
+            "Its town (or nothing)": "",
+            "Its telephone, for families (or nothing)": "01632 960123",
+            "Has the family been given this notice?": "y",
+            "Vote for version {version} of the roster?": "y",
+            "Join the ledger with this roster?": "y",
+        }
+        self.answers: dict[str, Callable[[str], str]] = {
+            self.words(question): lambda _, answer=answer: answer for question, answer in plain.items()
+        }
+        heard = self.words("Check code of the recovery key, as its holder reads it to you")
+        self.answers[heard] = lambda _: self.known["RECOVERY_CODE"]
+        self.secrets = {
+            self.words("Passphrase for {what}"): self._passphrase_for,
+            self.words("Repeat for confirmation"): lambda _: self._passphrase,
+            "Password": lambda _: PASSPHRASE,
+        }
+
+    def words(self, question: str) -> str:
+        """Return the first words of a question, in the person's language."""
+        return in_language(question, self._language).partition("{")[0]
+
+    def _passphrase_for(self, question: str) -> str:
+        """Return the own passphrase, the outsider's, or a root key's from the sheet beside that key."""
+        self._passphrase = OUTSIDERS if "recovery.key" in question else PASSPHRASE
+        if key := re.search(r"\S*root\.key", question):
+            sheet = (self._home / key[0]).parents[1] / "passphrases.txt"
+            self._passphrase = re.findall(r"(?m)^ +(.*)", sheet.read_text("utf-8"))[0]
+        return self._passphrase
+
+    def follow(self, shell: Terminal, line: str) -> str:
+        """Type a line of README, and return the screen. The comment says what it prints, or when it works."""
+        command, _, comment = line.partition(" # ")
+        command = re.sub(r"\b[A-Z_]{4,}\b", lambda word: self.known[word[0]], command)
+        attempts = [shell.type(command)]
+        if "after a few seconds" in comment:
+            wait_for(lambda: attempts[-1][0] == 0 or attempts.append(shell.type(command)), command)
+        code, screen = attempts[-1]
+        assert code == 0, screen
+        for word in re.findall("prints .* ([A-Z_]+)$", comment):
+            self.known[word] = re.findall(PRINTED[word.removeprefix("RECOVERY_")], screen)[0]
+        return screen

@@ -1,0 +1,36 @@
+"""Each document has one language, and shows pictures in that language."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.docs.named_tests import DOCUMENTS, ROOT
+from tests.support.source_texts import has_cyrillic
+
+QUOTED = re.compile(r"(?ms)^ *```.*?^ *```|`[^`]*`|«[^»]*»|<!--.*?-->|\]\([^)]*\)|\[(?:По-русски|In English)")
+"""Code, quotations, comments, the targets of links, and the link to a translation."""
+ENGLISH_PHRASE = re.compile(r"\b(?!pledger)[A-Za-z]+(?: [a-z]+){3}")
+PICTURE = re.compile(r"!\[[^]]*\]\(([^)]*)\)")
+
+
+def language_of(document: Path) -> str:
+    return "ru" if document.name.endswith(".ru.md") else "en"
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
+def test_a_document_has_one_language(document: Path) -> None:
+    is_foreign = {"en": has_cyrillic, "ru": ENGLISH_PHRASE.search}[language_of(document)]
+    lines = QUOTED.sub("", document.read_text("utf-8")).splitlines()
+    assert [line for line in lines if is_foreign(line)] == []
+
+
+def test_each_picture_is_shown_and_in_the_language_of_its_page() -> None:
+    shown = {
+        ((document.parent / link).resolve(), language_of(document))
+        for document in DOCUMENTS
+        for link in PICTURE.findall(document.read_text("utf-8"))
+    }
+    assert shown == {(path, path.stem[-2:]) for path in (ROOT / "docs" / "pictures").iterdir()}

@@ -1,0 +1,48 @@
+"""Follows docs/TUTORIAL.md in a real terminal. A ``text`` block is on the screen, up to a line's "…"."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from pledger.workspace.settings import open_workspace
+from tests.docs.newcomer import PASSPHRASE, PRINTED, Newcomer
+from tests.support.agencies import REPOSITORY
+from tests.support.family_slips import HeldSlip, printed_slips
+from tests.support.office_client import OfficeClient
+from tests.support.terminal import terminal
+
+TUTORIAL = (REPOSITORY / "docs" / "TUTORIAL.md").read_text("utf-8")
+COMMAND = re.compile(r"(?ms)^cat .*?^END$|^[^\n]+")
+ANSWERS = {"Number (or nothing)": "1", "Number or your own answer": "1", "Sign ": "y"}
+
+
+def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
+    """Print slips in the office by the tutorial's buttons, and open the first slip as its family."""
+    unlock, classes, make = buttons
+    with OfficeClient(workspace) as office:
+        office.press(unlock, passphrase=PASSPHRASE)
+        office.follow(classes)
+        office.press(make)
+        return printed_slips(office.html, open_workspace(workspace).settings.url)[0].open()
+
+
+@pytest.mark.slow
+def test_the_tutorial_leads_to_marks_a_slip_and_a_verdict(tmp_path: Path) -> None:
+    person, marks = Newcomer(tmp_path / "home", "en"), []
+    answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}
+    with terminal(tmp_path, "en", answers, person.secrets) as shell:
+        for section in TUTORIAL.split("\n## "):
+            screen = ""
+            for command in COMMAND.findall("".join(re.findall(r"(?ms)^```sh\n(.*?)^```", section))):
+                screen += person.follow(shell, command)
+                if command == "pledger invite":
+                    [person.known["INVITATION"]] = re.findall(PRINTED["INVITATION"], screen)
+            for line in "".join(re.findall(r"(?ms)^```text\n(.*?)^```", section)).splitlines():
+                assert line.removesuffix("…") in " ".join(screen.split()), screen
+            if "`pledger office`" in section:
+                slip = open_first_slip(tmp_path / "home/.pledger", re.findall(r"\*\*(.*?)\*\*", section))
+                marks = [item for item in slip.ask("see")["records"] if item["kind"] == "subject_result"]
+    assert len(marks) == 2
