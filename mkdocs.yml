@@ -70,13 +70,15 @@ nav:
           - Работа в браузере: STAFF.ru.md
           - Потерянный ключ: LOST.ru.md
           - Выгрузка из журнала: FEED.ru.md
-      - Семье: FAMILY.ru.md
+      - Семье:
+          - Портфолио ребёнка: FAMILY.ru.md
       - Оператору:
           - Работа узла: OPERATOR.ru.md
           - Раздвоения и украденные ключи: ERAS.ru.md
           - PostgreSQL: POSTGRESQL.ru.md
-      - Команды: COMMANDS.ru.md
-      - Виды записей и правила: KINDS.ru.md
+      - Справочник:
+          - Команды: COMMANDS.ru.md
+          - Виды записей и правила: KINDS.ru.md
   - Reference:
       - Commands: COMMANDS.md
       - Python: REFERENCE.md

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from tests.docs.named_tests import DOCUMENTS, ROOT
-from tests.support.source_texts import has_cyrillic
 
 QUOTED = re.compile(r"(?ms)^ *```.*?^ *```|`[^`]*`|«[^»]*»|<!--.*?-->|\]\([^)]*\)|\[(?:По-русски|In English)")
 """Code, quotations, comments, the targets of links, and the link to a translation."""
+RUSSIAN_WORD = re.compile("(?i)[а-яё]{2}")
 ENGLISH_PHRASE = re.compile(r"\b(?!pledger)[A-Za-z]+(?: [a-z]+){3}")
 PICTURE = re.compile(r"!\[[^]]*\]\(([^)]*)\)")
 
@@ -22,7 +22,7 @@ def language_of(document: Path) -> str:
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_a_document_has_one_language(document: Path) -> None:
-    is_foreign = {"en": has_cyrillic, "ru": ENGLISH_PHRASE.search}[language_of(document)]
+    is_foreign = {"en": RUSSIAN_WORD.search, "ru": ENGLISH_PHRASE.search}[language_of(document)]
     lines = QUOTED.sub("", document.read_text("utf-8")).splitlines()
     assert [line for line in lines if is_foreign(line)] == []
 

@@ -6,6 +6,7 @@ Lists are written as CommonMark has them. ``NAME.ru.md`` is Russian. Logo and co
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import re
@@ -22,6 +23,8 @@ LOOK = ROOT / "pledger" / "look"
 LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)]*)?\)")
 """A relative link, or code, in which nothing is a link."""
 ITEM = re.compile(r"(?:[-*]|\d+\.) +")
+WHOLE_LENGTH_MAX = 28
+"""A phone has room for a name of this length."""
 POLICY = "default-src 'self' 'unsafe-inline' data:"
 """The theme would fetch some scripts from other hosts, for old browsers."""
 
@@ -42,6 +45,12 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     return files
 
 
+def on_page_content(html: str, **_: object) -> str:
+    """Prepare tables and names for narrow screens."""
+    html = re.sub("(?s)<table>.*?</table>", _with_labels, html)
+    return re.sub(r"<code>([^<\s]+)</code>", _with_breaks, html)
+
+
 def on_page_context(context: TemplateContext, page: Page, config: MkDocsConfig, **_: object) -> None:
     """Set the language of the page, and of the theme's own words on it."""
     config.theme["language"] = "ru" if page.file.name.endswith(".ru") else "en"
@@ -58,6 +67,20 @@ def _put(files: Files, config: MkDocsConfig, name: str, content: str) -> None:
     if known := files.get_file_from_path(name):
         files.remove(known)
     files.append(File.generated(config, name, content=content))
+
+
+def _with_labels(table: re.Match[str]) -> str:
+    """Give each cell of a wide table its column's heading, so that a phone can show the cells as a list."""
+    headings = [re.sub('<.*?>|"', "", text) for text in re.findall(r"<th\b.*?>(.*?)</th>", table[0])]
+    labels = itertools.cycle(headings)
+    return re.sub("<td", lambda _: f'<td data-label="{next(labels)}"', table[0]) if headings[2:] else table[0]
+
+
+def _with_breaks(code: re.Match[str]) -> str:
+    """Keep a short name or option on one line, and let a long name break between its words."""
+    if len(code[1]) <= WHOLE_LENGTH_MAX:
+        return f'<code class="whole">{code[1]}</code>'
+    return "<code>" + re.sub("[_/.:]+", r"\g<0><wbr>", code[1]) + "</code>"
 
 
 def _page_of(path: Path) -> Path:
