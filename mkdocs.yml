@@ -91,7 +91,7 @@ nav:
       - Threats: THREATS.md
       - Promises to families: PROMISES.md
       - Architecture: ARCHITECTURE.md
-      - Decisions: adr/README.md
+      - Decisions: adr/index.md
       - Performance: PERFORMANCE.md
       - Scale: SCALE.md
   - Changelog: repository/CHANGELOG.md

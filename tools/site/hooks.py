@@ -22,6 +22,7 @@ DOCS = ROOT / "docs"
 LOOK = ROOT / "pledger" / "look"
 LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)]*)?\)")
 """A relative link, or code, in which nothing is a link."""
+FOLDER_TITLES = {"adr": "Decisions", "examples": "Examples"}
 ITEM = re.compile(r"(?:[-*]|\d+\.) +")
 WHOLE_LENGTH_MAX = 28
 """A phone has room for a name of this length."""
@@ -86,7 +87,7 @@ def _with_breaks(code: re.Match[str]) -> str:
 def _page_of(path: Path) -> Path:
     """Return where a file or folder of the repository would stand in ``docs``."""
     if path.is_relative_to(DOCS):
-        return path
+        return path / "index.md" if path.is_dir() else path
     return DOCS / "repository" / f"{path.relative_to(ROOT).as_posix().removesuffix('.md')}.md"
 
 
@@ -94,7 +95,7 @@ def _markdown_of(path: Path) -> str:
     """Return a document as it is, another file as code, and a folder as the list of its files."""
     if path.is_dir():
         members = sorted(member for member in path.iterdir() if member.is_file())
-        return f"# {path.name}/\n\n" + "".join(
+        return f"# {FOLDER_TITLES.get(path.name, path.name)}\n\n" + "".join(
             f"- [{_title_of(member)}]({member.name})\n" for member in members
         )
     text = path.read_text("utf-8")
@@ -112,7 +113,6 @@ def _with_site_links(text: str, source: Path) -> tuple[str, set[Path]]:
     def replace(link: re.Match[str]) -> str:
         if not link["path"] or not (target := (folder / link["path"]).resolve()).exists():
             return link[0]
-        target = target / "README.md" if (target / "README.md").exists() else target
         targets.add(target)
         return f"]({os.path.relpath(_page_of(target), _page_of(source).parent)}{link['anchor'] or ''})"
 
