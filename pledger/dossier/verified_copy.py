@@ -33,6 +33,7 @@ from ledger.verify.changes import LogCounts, audited_counts, counts_of
 from ledger.verify.ledger import audit
 from ledger.verify.log import LogVerifier
 from pledger.base.files import make_folder, read_file, replace_file
+from pledger.base.version import VERSION
 from pledger.base.workers import verify_many
 from pledger.dossier.histories import PublishedBranch, read_branch, read_branches
 from pledger.dossier.sources import DirectorySource
@@ -63,6 +64,8 @@ class VerifiedLog:
 class Verified:
     """The result of the last verification. Texts are packed (`ledger.sentence.pack`)."""
 
+    program: str
+    """The version of the program. A later version may understand more."""
     rosters: int
     sizes: dict[str, int]
     """What was verified: the size of each checkpoint, and the number of files in each folder of evidence."""
@@ -92,6 +95,8 @@ class VerifiedCopy:
     def verify(self, rosters: Sequence[Roster], last: Verified | None) -> Verified:
         """Verify what the copy has gained since ``last``; store the result, and return it."""
         sizes = dict(self._sizes(rosters))
+        if last and (last.program != VERSION or any(rule == "log.missing" for rule, _ in last.problems)):
+            last = None  # the verdict can change although no log has grown
         if last is not None and (last.rosters, last.sizes) == (len(rosters), sizes):
             return last
         verified = (last and self._verify_new(rosters, last, sizes)) or self._verify_all(rosters, sizes)
@@ -131,7 +136,12 @@ class VerifiedCopy:
         unasked = {log.unchecked_witnesses for agency in found.agencies for log in agency.logs}
         warnings = tuple(pack(text) for text in found.report.warnings if text not in unasked)
         return Verified(
-            rosters=len(rosters), sizes=sizes, logs=logs, problems=tuple(problems), warnings=warnings
+            program=VERSION,
+            rosters=len(rosters),
+            sizes=sizes,
+            logs=logs,
+            problems=tuple(problems),
+            warnings=warnings,
         )
 
     def _verify_new(

@@ -4,16 +4,33 @@ from __future__ import annotations
 
 import http.server
 import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from pledger.protocol.invitation import invitation_to
+from cli.commands import watch
+from pledger.protocol.invitation import Invitation, invitation_to
 from tests.pledger.dossier.test_publishing import SilentFileServer
+from tests.support.forked_logs import work
 from tests.support.memory_ledger import World
-from tests.support.operator_commands import ask
+from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with
+
+
+@contextmanager
+def served(world: World, folder: Path) -> Iterator[Invitation]:
+    """Serve a ledger's files from a folder; yield the invitation to that server."""
+    handler = partial(SilentFileServer, directory=str(folder_with(world.tree(), folder)))
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield invitation_to(f"http://127.0.0.1:{server.server_port}", [world.roster])
+        finally:
+            server.shutdown()
 
 
 @pytest.mark.slow
@@ -21,17 +38,31 @@ def test_a_card_leads_the_monitor_into_no_private_network(tmp_path: Path) -> Non
     world = World(("sport",))
     log = world.logs["sport"]
     log.take(log.leaf(log.entry([log.next_card(urls=("http://10.0.0.7:8700",))])))
-    handler = partial(SilentFileServer, directory=str(folder_with(world.tree(), tmp_path / "served")))
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        invitation = invitation_to(f"http://127.0.0.1:{server.server_port}", [world.roster])
+    with served(world, tmp_path / "served") as invitation:
         found = ask("watch", tmp_path / "watched", invitation, "--silent-days", 100_000, code=3)
-        server.shutdown()
     [observation] = found["observations"]
-    assert (
-        found["entries"] == 3
-        and "10.0.0.7 is in a private network: allow it with --network" in observation["text"]
-    )
-    assert (
-        ask("verify", tmp_path / "watched/copy", "--ledger", world.ledger_id.hex())["verdict"] == "verified"
-    )
+    assert found["entries"] == 3
+    assert "10.0.0.7 is in a private network: allow it with --network" in observation["text"]
+    report = ask("verify", tmp_path / "watched/copy", "--ledger", world.ledger_id.hex())
+    assert report["verdict"] == "verified"
+
+
+@pytest.mark.slow
+def test_a_lasting_monitor_says_each_thing_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The log grows in the second of four pauses, and the last is interrupted."""
+    world, pauses = World(("sport",)), list[int]()
+
+    def pause(seconds: int) -> None:
+        pauses.append(seconds)
+        if len(pauses) == 2:
+            work(world.logs["sport"])
+            folder_with(world.tree(), tmp_path / "served")
+        if len(pauses) == 4:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(watch, "time", SimpleNamespace(sleep=pause))
+    with served(world, tmp_path / "served") as invitation:
+        words = ("watch", tmp_path / "watched", invitation, "--silent-days", 100_000)
+        said = say(*words, "--every", 600, code=None)
+    assert pauses == [600] * 4 and said.count("entries in the copy") == 2
+    assert said.count("doubt: ") == said.count("new: sport: new entries: 1") == 1

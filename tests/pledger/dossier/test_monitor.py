@@ -15,6 +15,7 @@ from ledger.log.layout import Source
 from ledger.log.leaf import parse_leaf
 from ledger.verify.bookmark import bookmark_of, state_at
 from ledger.verify.ledger import quiet
+from pledger.dossier import verified_copy
 from pledger.dossier.monitor import Monitor
 from pledger.dossier.sources import DirectorySource
 from pledger.protocol.invitation import Invitation
@@ -117,6 +118,26 @@ def test_a_new_leaf_is_judged_by_the_old_leaves(rule: str, tmp_path: Path) -> No
     entry = parse_leaf(log.leaves[-1]).entry if rule == "entry.repeated" else log.private([record()])
     log.append(log.leaf(entry))
     assert ("alarm", rule) in watched(tmp_path, world)
+
+
+def test_a_later_program_judges_the_copy_anew(
+    tmp_path: Path, reads: list[tuple[str, str]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world = World(("sport",))
+    watched(tmp_path, world)
+    monkeypatch.setattr(verified_copy, "VERSION", "99.0.0")
+    reads.clear()
+    assert watched(tmp_path, world) == set()
+    assert ("DirectorySource", "log/sport/1/tile/entries/000.p/2") in reads
+
+
+def test_a_doubt_that_one_node_has_planted_ends_with_its_files(tmp_path: Path) -> None:
+    world, name = World(), "log/sport/1/checkpoint"
+    planted = world.logs["sport"].cosigned(["centre"], keys={"centre": "a key on no card"})
+    assert ("doubt", "log.missing") in observed(
+        tmp_path, world.ledger_id, everywhere(world.tree() | {name: planted})
+    )
+    assert watched(tmp_path, world) == set()
 
 
 def test_a_bookmark_gives_the_state_back() -> None:
