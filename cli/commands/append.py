@@ -94,4 +94,4 @@ def _draft(session: Session, kind_name: str, local_id: str, cells: Mapping[str, 
     kind = kind_named(session.record_schema, kind_name)
     if output.is_attended() and local_id in session.register.pupils:
         return ask_draft(session, kind, local_id, cells)
-    return typed_draft(session, kind.name, local_id, cells, say("command line"))
+    return typed_draft(session.writer(), kind.name, local_id, cells, say("command line"))

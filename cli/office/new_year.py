@@ -17,7 +17,7 @@ from cli.office.trouble import Trouble, trouble_of
 from cli.terminal.advice import problem_text
 from ledger.sentence import Sentence
 from pledger.drafts.cells import clean
-from pledger.drafts.rows import Draft
+from pledger.drafts.rows import Draft, WriterContext
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.workspace.class_moves import Move, check_enrolments_unchanged, draft_move
@@ -220,9 +220,10 @@ def _propose_steps(
         and year.day_of(pupil, office.today) <= office.today.isoformat()
     ]
     drafts, faults = list[Draft](), list[str]()
+    writer = session.writer()
     for pupil, step in pairs:
         try:
-            drafts.append(_draft_step(session, year, pupil, step, office.today))
+            drafts.append(_draft_step(writer, year, pupil, step, office.today))
         except ListRefused as error:
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
     if faults:
@@ -260,10 +261,10 @@ def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
     ]
 
 
-def _draft_step(session: Session, year: YearDraft, pupil: Pupil, step: Step, today: date) -> Draft:
+def _draft_step(writer: WriterContext, year: YearDraft, pupil: Pupil, step: Step, today: date) -> Draft:
     if step.exit_type:
-        return draft_leaving(session, pupil, {"exit_type": step.exit_type, "date": year.day_of(pupil, today)})
-    return draft_move(session, pupil, step.class_name, year.day_of(pupil, today))
+        return draft_leaving(writer, pupil, {"exit_type": step.exit_type, "date": year.day_of(pupil, today)})
+    return draft_move(writer, pupil, step.class_name, year.day_of(pupil, today))
 
 
 def _step_text(step: Step) -> str:

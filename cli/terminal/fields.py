@@ -69,14 +69,14 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
     """
     if any(text and name not in kind.fields for name, text in typed.items()):
         # No answer could mend a misspelt field, so it is refused before any question.
-        return typed_draft(session, kind.name, local_id, typed, say("command line"))
+        return typed_draft(session.writer(), kind.name, local_id, typed, say("command line"))
     asked = [
         name for name in typed_fields(kind) if not typed.get(name) and (name in kind.required or not typed)
     ]
     cells = {**typed, **{name: _ask_field(session, kind, name) for name in asked}}
     while True:
         try:
-            return typed_draft(session, kind.name, local_id, cells, say("command line"))
+            return typed_draft(session.writer(), kind.name, local_id, cells, say("command line"))
         except ListRefused as error:
             if not all(problem.column in asked and cells[problem.column] for problem in error.problems):
                 raise

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ledger.records.record_types import school_year
-from pledger.drafts.rows import Draft, make_records
+from pledger.drafts.rows import Draft, WriterContext, make_records
 from pledger.errors import CellProblem, ListRefused, Usage
 from pledger.i18n import say
 from pledger.workspace.precheck import fetch_verdicts
@@ -48,11 +48,11 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
     """
     pupils = [session.register.pupils[draft.local_id] for draft in move.drafts]
     enrolled = [(pupil, enrolment) for pupil in pupils if (enrolment := pupil.enrolment) is not None]
-    drafts = []
+    drafts, writer = list[Draft](), session.writer()
     for pupil, enrolment in enrolled:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
         cells = _enrolment_cells(pupil, given, "")
-        drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
+        drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
     foreseen = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
     if foreseen is None:
         return
@@ -106,21 +106,21 @@ def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date:
     """
     if not (level := LEVEL.match(to_class)):
         raise Usage('{name} must begin with the class level, such as 8 or "8а"', repr(to_class))
-    move = Move()
+    move, writer = Move(), session.writer()
     for pupil in leaving:
         cells = _enrolment_cells(pupil, {"class_level": level[0]}, date)
-        move.drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
+        move.drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
         move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
     return move
 
 
-def draft_move(session: Session, pupil: Pupil, class_name: str, day: str) -> Draft:
+def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, day: str) -> Draft:
     """Draft a pupil's enrolment in a class whose name has a level. Raises `ListRefused` if invalid."""
     level = LEVEL.search(class_name)
     assert level is not None
     given = {"class_level": level[0], "entry_type": "other" if level[0] == pupil.level else "next_year"}
     return typed_draft(
-        session, "enrolment", pupil.local_id, _enrolment_cells(pupil, given, day), say("Move up")
+        writer, "enrolment", pupil.local_id, _enrolment_cells(pupil, given, day), say("Move up")
     )
 
 

@@ -20,7 +20,7 @@ from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
 from pledger.drafts.names import is_named, loose
-from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
 from pledger.workspace.outbox import OutboxEntry
@@ -359,12 +359,12 @@ class _ChildFinder:
         return new_portfolio(self._unit, os.urandom)
 
 
-def draft_leaving(session: Session, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
+def draft_leaving(writer: WriterContext, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
     """Return the draft of the record that says that a pupil leaves the school.
 
     The pupil stays in the class register, and can still be found there.
     """
-    return _draft(session, "transfer", pupil, cells)
+    return typed_draft(writer, "transfer", pupil.local_id, cells, pupil.local_id)
 
 
 def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
@@ -381,9 +381,5 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
             pupil.local_id,
             pupil.alias_of,
         )
-    return _draft(session, "alias", pupil, {"other_pseudonym": other.pseudonym.hex()})
-
-
-def _draft(session: Session, kind: str, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
-    """Return the draft of a record about a pupil; raise `ListRefused` for invalid values."""
-    return typed_draft(session, kind, pupil.local_id, cells, pupil.local_id)
+    cells = {"other_pseudonym": other.pseudonym.hex()}
+    return typed_draft(session.writer(), "alias", pupil.local_id, cells, pupil.local_id)

@@ -94,7 +94,7 @@ def make_slips(
     signatures = [
         slip_key(seed).sign(SLIP_DOMAIN + pupil.pseudonym) for pupil, seed in zip(pupils, seeds, strict=True)
     ]
-    drafts = []
+    drafts, writer = list[Draft](), session.writer()
     for pupil, seed, signature in zip(pupils, seeds, signatures, strict=True):
         cells = {
             "key": slip_key(seed).public_key.hex(),
@@ -103,7 +103,7 @@ def make_slips(
             "made_by": "agency",
             "who": _who(pupil, seed).hex(),
         }
-        draft = typed_draft(session, KEY_KIND, pupil.local_id, cells, pupil.local_id)
+        draft = typed_draft(writer, KEY_KIND, pupil.local_id, cells, pupil.local_id)
         drafts.append(draft._replace(slip_signature=signature))
     records = make_records(drafts, os.urandom)
     takes_two = [verdict.rule == "record.family_key" for verdict in session.check(records)]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError
 from ledger.records.record import Record
-from pledger.drafts.rows import LOCAL_ID, Draft, Row, draft_row
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row
 from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
@@ -66,7 +66,7 @@ class Recording:
 
 
 def typed_draft(
-    session: Session, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str
+    writer: WriterContext, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str
 ) -> Draft:
     """Return the draft of a record that was typed by hand; raise `ListRefused` with all errors.
 
@@ -74,7 +74,7 @@ def typed_draft(
     """
     all_cells = {LOCAL_ID: local_id, **{name: text for name, text in cells.items() if text}}
     draft = draft_row(
-        Row(number=0, cells=all_cells, file=typed), session.record_schema.kinds[kind_name], session.writer()
+        Row(number=0, cells=all_cells, file=typed), writer.record_schema.kinds[kind_name], writer
     )
     if not isinstance(draft, Draft):
         raise ListRefused(draft)

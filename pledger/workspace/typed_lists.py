@@ -36,9 +36,10 @@ def check_typed(
     pupils = {pupil.pseudonym: pupil for pupil, _ in typed}
     by_row = dict(enumerate(pupils.values(), start=1))
     drafts, problems = list[Draft](), list[tuple[Pupil, CellProblem]]()
+    writer = session.writer()
     for row, (pupil, cells) in enumerate(typed, start=1):
         try:
-            drafts.append(typed_draft(session, kind, pupil.local_id, cells, title)._replace(row=row))
+            drafts.append(typed_draft(writer, kind, pupil.local_id, cells, title)._replace(row=row))
         except ListRefused as error:
             problems += [(pupil, problem) for problem in error.problems]
     plan = make_plan(session, drafts, offline=False, again=True, confirmed=DOUBTS)

@@ -115,7 +115,8 @@ def test_a_teacher_cannot_try_which_mark_the_clerk_has_recorded(clerk: Clerk, te
     fields = dict(field.split("=") for field in MARK_FIELDS)
     with at_work(teacher) as session:
         drafts = [
-            typed_draft(session, "subject_result", "7a-01", fields | {"value": value}, "") for value in "45"
+            typed_draft(session.writer(), "subject_result", "7a-01", fields | {"value": value}, "")
+            for value in "45"
         ]
         [wrong], [right] = (session.check(make_records([draft], os.urandom)) for draft in drafts)
     assert wrong == right and (right.word, right.existing, right.signer) == ("refused", None, None)
