@@ -1,5 +1,4 @@
-"""In a real browser: the new school year and a teacher's column of marks by keyboard, and a report card on
-paper."""
+"""In a real browser: the new school year, a column of marks, a printed report card and a download."""
 
 from __future__ import annotations
 
@@ -12,7 +11,7 @@ from ledger.records.record_types import school_year
 from tests.browser.office_window import Sit
 from tests.browser.printouts import printed
 from tests.support.agencies import Nodes
-from tests.support.clerks import RESULTS, Clerk, enrolled_clerk, stopped_node
+from tests.support.clerks import RESULTS, Clerk, at_work, enrolled_clerk, stopped_node
 
 pytestmark = pytest.mark.slow
 
@@ -57,3 +56,18 @@ def test_no_banner_is_printed_on_a_report_card(clerk: Clerk, nodes: Nodes, sit: 
     assert [
         text for text in ("for the server", "Settings", "only one key", "2 sheets") if text in paper.text
     ] == []
+
+
+def test_a_download_that_takes_a_while_ends_its_progress_page(clerk: Clerk, sit: Sit) -> None:
+    """A command holds the workspace until the page shows its progress bar."""
+    window = sit(clerk, "en")
+    browser = window.browser
+    browser.save_to(window.folder / "saved")
+    window.unlock()
+    window.click("Signed")
+    browser.unfold()
+    with at_work(clerk):
+        browser.click("button", "Enrolments (CSV)")
+        browser.wait_heading("Making the file")
+    browser.wait_heading("The file is ready")
+    assert "Сказкина Алёна" in browser.saved("*.csv").read_text("utf-8")

@@ -319,10 +319,10 @@ class OfficeClient:
 
     async def _exchange(self, method: str, url: str, *form: Any) -> None:
         """Request a page, and reload the page until its work has ended."""
-        await self._ask(method, url, *form)
-        while self.is_patient and "data-running" in self.html:
+        is_page = await self._ask(method, url, *form)
+        while is_page and self.is_patient and "data-running" in self.html:
             await asyncio.sleep(0.01)  # else it would take the processor from what it waits for
-            await self._ask("GET", self.url, (), {})
+            is_page = await self._ask("GET", self.url, (), {})
 
     async def _ask(
         self,
@@ -330,7 +330,8 @@ class OfficeClient:
         url: str,
         fields: Sequence[tuple[str, str]],
         files: Mapping[str, tuple[str, bytes]],
-    ) -> None:
+    ) -> bool:
+        """Send a request; return True if the answer is a page, and False if it is a file."""
         data = aiohttp.FormData(quote_fields=False)  # browsers write names as they are
         for name, value in fields:
             data.add_field(name, value)
@@ -345,6 +346,7 @@ class OfficeClient:
                 self.html, self.url, self.method = content.decode(), str(answer.url), answer.method
             else:
                 self.saved = content
+            return answer.content_type == "text/html"
 
 
 def unlocked_office(home: Path) -> OfficeClient:

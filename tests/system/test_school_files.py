@@ -11,6 +11,7 @@ import pytest
 from cli.office.office import Office
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import press_record
 from tests.support.programs import english_clerk
 
 pytestmark = pytest.mark.slow
@@ -57,6 +58,13 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         ):
             read(office, name, *rounds)
             assert f"{count} records are now in the ledger.\n" in office.press("sign"), name
+
+        for old, new in (("Secure", "Mastering"), ("3", "4")):  # three steps, in the own scale and in GCSE
+            office.press("Find", typed="Adeyemi Mia")
+            office.follow("Report card")
+            press_record(office, old)
+            assert f"Mark {old} {new}" in office.press("Check it", value=new)
+            assert "Recorded." in office.press("Sign")
 
         monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 6, 10)))
         assert "21 rows: 20 taken" in read(office, "leavers.csv")

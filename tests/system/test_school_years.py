@@ -20,7 +20,6 @@ from cli.office import server
 from cli.office.drawing import term_name
 from cli.terminal.options import now
 from ledger.records.record_types import default_schema_json
-from pledger.drafts.curricula import curricula
 from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeTab
 from tests.support.agencies import Nodes, found_agencies
@@ -47,7 +46,7 @@ class Country:
     """What differs between the schools of two countries."""
 
     name: str
-    language: str
+    subjects: str
     first_level: int
     letters: str
     scale: str
@@ -66,7 +65,7 @@ class Country:
 
 ENGLAND = Country(
     name="england",
-    language="en",
+    subjects="Mathematics,English,Biology,Chemistry,Physics,History,Geography,French,Music,Art",
     first_level=8,
     letters="AB",
     scale="gcse",
@@ -78,7 +77,7 @@ ENGLAND = Country(
 )
 RUSSIA = Country(
     name="russia",
-    language="ru",
+    subjects="Русский язык,Литература,Алгебра,Геометрия,История,География,Биология,Физика,Химия,Музыка",
     first_level=6,
     letters="аб",
     scale="ru5",
@@ -100,7 +99,7 @@ class School:
 
     def __post_init__(self) -> None:
         self._names = enumerate(self.country.names(), start=1000)
-        self.subjects = [names[0] for names in curricula()[self.country.language][:SUBJECTS]]
+        self.subjects = self.country.subjects.split(",")
         for level in range(LEVELS):
             self._admit(self.country.first_level + level)
 
@@ -206,8 +205,8 @@ class Desk:
 
     def first_page(self) -> str:
         """Ask for the rights, as the office does each day, and return the first page."""
-        self.open("settings")
-        self.press("Who has a right to this school's records, and until when")
+        self.office.get("settings")
+        self.office.press("Who has a right to this school's records, and until when")
         return self.open("classes")
 
 
@@ -290,6 +289,7 @@ class Life:
                 desk.sign_file(school.file(lines), len(lines))
         exchange(self.clerk.member, teacher.member)
         assert len(typed) == CLASS_SIZE
+        assert "Add a pupil" not in teacher.first_page()
         teacher.type_column(typed)
         assert "Recorded." in teacher.press("Sign")
         for desk in (self.colleague, teacher):

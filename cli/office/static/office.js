@@ -3,6 +3,12 @@
 const line = document.querySelector("[data-running]");
 const look = async () => {
   const answer = await fetch(location.href, {redirect: "manual"}).catch(() => null);  // some pages open once
+  if (answer && answer.headers.has("Content-Disposition")) {  // a file replaces no page, so this page must end
+    const saved = document.querySelector("[data-saved]");
+    saved.hidden = false;
+    line.parentNode.replaceChildren(saved);
+    return location.reload();
+  }
   const text = answer && (await answer.text());
   const page = new DOMParser().parseFromString(text || "", "text/html");
   const next = page.querySelector("[data-running]");
