@@ -205,6 +205,7 @@ _TABLE: tuple[
     ("tile.content", "log", VerificationError, "bundle", "a hash tile does not match the leaves"),
     ("vkey.content", "log", VerificationError, "bundle", "the file vkey does not hold the log's key"),
     ("log.rewritten", "log", VerificationError, "owner", "the log does not continue an earlier copy of it"),
+    ("log.shortened", "log", MissingData, "owner", "entries of an earlier copy do not count any more"),
     ("log.forked", "log", MissingData, "owner", "the log has two histories, and no certified era after them"),
     ("log.unexplained", "log", MissingData, "owner", "no node has the leaves of a signed checkpoint"),
     ("log.late_entry", "log", MissingData, "owner", "the log lacks an entry of a late branch"),

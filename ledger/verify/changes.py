@@ -52,7 +52,7 @@ def counts_of(state: ChainState, entries: int) -> LogCounts:
 def audited_counts(audit: Audit) -> dict[str, LogCounts]:
     """Return the counts of each agency that has a valid log."""
     return {
-        agency.agency: counts_of(agency.log.state, sum(size for _, size in agency.history(agency.log)))
+        agency.agency: counts_of(agency.log.state, sum(size for _, size in agency.counted()))
         for agency in audit.agencies
         if agency.log is not None
     }

@@ -22,26 +22,27 @@ from ledger.verify.report import Report, problems_of, with_problem
 def witnessed(audit: Audit, policy: Policy) -> Report:
     """Return the report, with a problem for each log that the policy's quorum has not cosigned to its end.
 
-    If the policy has ``log`` lines, only the agencies of these logs need cosignatures, in their newest era.
-    Otherwise all agencies of the newest roster do.
+    If the policy has ``log`` lines, the agencies of these logs need cosignatures, in their newest era, even
+    if they have left. Otherwise all agencies of the newest roster do. A warning names each other log.
     """
-    report = audit.report
-    named = {origin.rpartition("/")[0] for origin in policy.logs}
-    members = {
-        f"{audit.rosters[0].ledger}/{agency.agency}": agency.log
-        for agency in audit.agencies
-        if not agency.is_dropped
-    }
-    if named and not named & members.keys():
+    report, ledger = audit.report, audit.rosters[0].ledger
+    agencies = {f"{ledger}/{agency.agency}": agency for agency in audit.agencies}
+    named = {origin.rpartition("/")[0] for origin in policy.logs if origin.startswith(f"{ledger}/")}
+    if policy.logs and not named:
         return with_problem(report, "log.unwitnessed", Sentence("the policy names no log of this ledger"))
-    logs = [log for name, log in members.items() if log is not None and (name in named or not named)]
-    problems = [problem for log in logs for problem in problems_of(str(log.origin), _violations(log, policy))]
-    answered = {log.unchecked_witnesses for log in logs}
-    return replace(
-        report,
-        problems=(*report.problems, *problems),
-        warnings=tuple(warning for warning in report.warnings if warning not in answered),
-    )
+    for name in sorted(named - agencies.keys()):
+        report = with_problem(report, "log.unwitnessed", Sentence("no roster here has {agency}", name))
+    demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
+    problems, warnings = list(report.problems), list(report.warnings)
+    for name, agency in agencies.items():
+        if (log := agency.log) is None:
+            continue
+        if name in demanded:
+            problems += problems_of(str(log.origin), _violations(log, policy))
+            warnings = [warning for warning in warnings if warning != log.unchecked_witnesses]
+        else:
+            warnings.append(Sentence("{origin}: no outside witness was demanded", log.origin))
+    return replace(report, problems=tuple(problems), warnings=tuple(warnings))
 
 
 def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:

@@ -1,8 +1,8 @@
 """Proves that a tree continues an earlier tree of the same ledger.
 
 A single tree cannot show that its agencies have gone back together and signed another history. An auditor
-who has kept an earlier tree can: each state of the earlier logs must be in a branch of the new tree. If a
-repair has closed that branch since, the verifier of the new tree checks that no entry was left behind.
+who has kept an earlier tree can: each state of the earlier logs must be in a branch of the new tree. That
+is not enough, because a valid repair or roster can cut entries off. So each entry must also still count.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ledger.errors import Violation
+from ledger.errors import Malformed, Violation
 from ledger.forks import repair
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import is_bound
 from ledger.origin import Head
 from ledger.rules import violation
 from ledger.sentence import Sentence
@@ -19,7 +21,7 @@ from ledger.tlog.merkle import leaf_hash, root_of
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.ledger import Audit
 from ledger.verify.log import LogVerifier
-from ledger.verify.report import Report, problems_of, with_problem
+from ledger.verify.report import LogProblem, Report, problems_of, with_problem
 
 
 def states_of(old: Audit) -> dict[str, list[Head]]:
@@ -44,10 +46,12 @@ def continued(old: Audit, new: Audit) -> Report:
         report = with_problem(report, "roster.missing", text)
     problems, warnings = list(report.problems), list(report.warnings)
     for earlier, later in zip(old.agencies, new.agencies, strict=False):  # both in the order of the rosters
-        history = {log for log, _ in earlier.history(earlier.log)} if earlier.log else set()
+        known = len(problems)
+        live = {log for log, _ in earlier.counted()} | set(filter(_is_open_fork, earlier.logs))
+        problems += _forgotten_forks(earlier, later)
         for log, breach in _lost_branches(earlier, later):
             is_ended = any(repair.is_ended(log.head, end) for end in later.membership.final_heads.values())
-            if (log in history or earlier.log is None) and not is_ended:
+            if (log in live or earlier.log is None) and not is_ended:
                 problems += problems_of(str(log.origin), [breach])
             else:
                 warnings.append(
@@ -56,7 +60,54 @@ def continued(old: Audit, new: Audit) -> Report:
                         log.origin,
                     )
                 )
+        if len(problems) == known:
+            problems += _removed_entries(earlier, later)
     return replace(report, problems=tuple(problems), warnings=tuple(warnings))
+
+
+def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
+    """Yield the entry id of each leaf that counts in a log.
+
+    Yield None for a leaf that no honest repair moves: an invalid leaf, or one with a card, adopt or
+    reconcile.
+    """
+    for branch, size in agency.counted():
+        invalid = {problem.index for problem in branch.problems()}
+        for index, raw in enumerate(branch.leaves(0, size)):
+            try:
+                leaf = parse_leaf(raw)
+                yield None if index in invalid or is_bound(leaf) else leaf.header.entry_id
+            except Malformed:
+                yield None
+
+
+def _removed_entries(earlier: AgencyVerifier, later: AgencyVerifier) -> list[LogProblem]:
+    """Return a problem if entries that count in ``earlier`` do not count in ``later``."""
+    if earlier.log is None or later.log is None:
+        return []
+    last, end = earlier.counted()[-1]
+    if any(size >= end and log.root_at(end) == last.root_at(end) for log, size in later.counted()):
+        return []
+    count = sum(not later.has_entry(entry_id) for entry_id in filter(None, lasting_ids(earlier)))
+    text = Sentence("entries of the earlier dossier that no longer count: {number}", count)
+    return problems_of(str(last.origin), [violation("log.shortened", text)] if count else [])
+
+
+def _is_open_fork(log: LogVerifier) -> bool:
+    return any(problem.code == "log.forked" for problem in log.problems())
+
+
+def _forgotten_forks(earlier: AgencyVerifier, later: AgencyVerifier) -> list[LogProblem]:
+    """Return a problem if ``earlier`` proves a fork that ``later`` neither shows nor has repaired."""
+    if later.log is None or later.is_dropped:
+        return []
+    origin = str(later.log.origin)
+    was_forked, is_forked = (
+        any((problem.code, problem.log) == ("log.forked", origin) for problem in agency.problems())
+        for agency in (earlier, later)
+    )
+    text = Sentence("the earlier dossier proves a fork, and no later era has repaired it")
+    return problems_of(origin, [violation("log.forked", text)] if was_forked and not is_forked else [])
 
 
 def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[tuple[LogVerifier, Violation]]:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from ledger.log.state import head_of
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from ledger.tlog.policy import parse_policy
 from ledger.verify.ledger import audit
 from ledger.verify.outside import witnessed
 from tests.independent_verifier.test_verifier import agreed
+from tests.ledger.verify.test_agency import ended_at
 from tests.support.attacks import covers
 from tests.support.memory_ledger import MemorySource, World, key
 
@@ -42,3 +44,27 @@ def test_a_policy_for_another_log_does_not_pass(origin: str, code: str) -> None:
     policy = parse_policy(f"log {format_vkey(verifier_of(origin, key('other').public_key))}\n{POLICY}")
     report = witnessed(audit(MemorySource(cosigned("notary", 2)), WORLD.ledger_id), policy)
     assert [problem.code for problem in report.problems] == [code]
+
+
+def test_an_agency_does_not_escape_its_witness_by_leaving() -> None:
+    world = World()
+    files = world.tree() | ended_at(
+        world.logs["district"], head_of(world.logs["district"].state), 2, dropped=True
+    )
+    for name in ("centre", "sport"):
+        files[f"log/{name}/1/checkpoint.witnessed"] = world.logs[name].cosigned(["notary"])
+    found = audit(MemorySource(files), world.ledger_id)
+    named = "".join(f"log {files[f'log/{name}/1/vkey'].decode()}" for name in world.logs)
+    report = witnessed(found, parse_policy(named + POLICY))
+    assert [(problem.code, problem.log) for problem in report.problems] == [
+        ("log.unwitnessed", "test/district/1")
+    ]
+    report = witnessed(found, parse_policy(POLICY))
+    assert report.problems == () and "test/district/1: no outside witness" in report.warnings[-1]
+
+
+def test_a_named_log_that_the_rosters_lack_is_missed() -> None:
+    files = cosigned("notary", 2)
+    newcomer = format_vkey(verifier_of("test/lyceum/1", key("other").public_key))
+    policy = parse_policy(f"log {files['log/sport/1/vkey'].decode()}log {newcomer}\n{POLICY}")
+    assert witnessed(audit(MemorySource(files), WORLD.ledger_id), policy).verdict == "incomplete"

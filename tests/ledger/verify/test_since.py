@@ -7,11 +7,12 @@ import json
 
 import pytest
 
+from ledger.governance.events import Revoke
 from ledger.log.state import head_of
 from ledger.verify.changes import audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import audit
 from ledger.verify.since import continued, states_of
-from tests.ledger.verify.test_agency import certified, pinned, tree
+from tests.ledger.verify.test_agency import Files, certified, ended_at, evidence_of, pinned, tree
 from tests.support.attacks import covers
 from tests.support.forked_logs import cut, reopened, work
 from tests.support.memory_ledger import MemorySource, World
@@ -46,6 +47,42 @@ def test_a_repair_continues_the_branch_that_it_closes_but_not_one_that_it_hides(
     assert problems(ledger_id, before, certified(tree(short, eras=(hiding,)), hiding)) == [
         ("log.rewritten", "owner")
     ]
+
+
+TRICKS = ("final head", "final head and cut files", "rejecting repair", "late branch")
+
+
+def shortened(trick: str) -> tuple[bytes, Files, Files]:
+    """Return the ledger id, and the trees before and after the last entry was removed by valid steps."""
+    [log] = pinned([2])
+    short = cut(log, 4)
+    end, revokes = head_of(short.state), [Revoke(key=log.key("clerk").public_key, suspect_from=None)]
+    if trick.startswith("final head"):
+        after = tree(log if trick == "final head" else short) | ended_at(log, end, 2, dropped=True)
+    else:
+        era = reopened([log if trick == "rejecting repair" else short], kept=end, revokes=revokes)
+        after = certified(tree(log, eras=(era,)), era)
+    return log.world.ledger_id, tree(log), after
+
+
+@covers("log.shortened")
+@pytest.mark.parametrize("trick", TRICKS)
+def test_no_roster_and_no_repair_removes_an_entry_unseen(trick: str) -> None:
+    assert problems(*shortened(trick)) == [("log.shortened", "owner")]
+
+
+def test_an_agency_that_leaves_with_its_whole_log_continues_it() -> None:
+    [log] = pinned([2])
+    after = tree(log) | ended_at(log, head_of(log.state), 2, dropped=True)
+    assert problems(log.world.ledger_id, tree(cut(log, 4)), after) == []
+
+
+@pytest.mark.parametrize("proof", ["branch", "evidence"])
+def test_a_fork_does_not_end_by_deleting_its_files(proof: str) -> None:
+    one, other = pinned([3, 2])
+    evidence = {"log/district/1/evidence/0": evidence_of(one, other)}
+    before = tree(one, other, shared=3) if proof == "branch" else tree(one) | evidence
+    assert ("log.forked", "owner") in problems(one.world.ledger_id, before, tree(one))
 
 
 def test_a_second_future_of_the_roster_is_caught() -> None:
