@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import combinations, takewhile
+from itertools import takewhile
 from pathlib import Path
 
 import click
@@ -16,7 +16,7 @@ import click
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command
 from ledger.errors import LedgerError, MissingData
-from ledger.governance.roster import Roster, parse_roster
+from ledger.governance.roster import Roster, members_of, parse_roster
 from ledger.log.layout import (
     PIECES_MAX,
     WITNESSED_FILE,
@@ -29,13 +29,13 @@ from ledger.log.layout import (
     read_file,
 )
 from ledger.origin import Origin
-from ledger.sentence import joined
+from ledger.sentence import Sentence, joined
 from ledger.verify.rosters import read_rosters
 from pledger.base.system import as_typed
 from pledger.dossier import archive
 from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.archive import eras_of
-from pledger.dossier.histories import PublishedBranch, read_branch, read_branches, two_histories
+from pledger.dossier.histories import PublishedBranch, left_behind, read_branch, read_branches, two_histories
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import HttpSource, branches_in
 from pledger.errors import Rewritten
@@ -144,7 +144,9 @@ def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple
     """
     result = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
     if result.rewrites:
-        raise Rewritten("{problem}. Both are kept in {folder}", joined("; ", result.rewrites), target)
+        raise Rewritten(
+            "{problem}. Both are kept in {folder}", joined("; ", result.rewrites.values()), target
+        )
     for origin in result.behind:
         if gathered.source.is_own_node(origin.agency):
             raise Rewritten(
@@ -165,6 +167,8 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gat
             raise MissingData("{urls} has no roster/1.json: it is not a pledger node", urls[0])
         roster = parse_roster(roster_bytes)
         versions, _ = read_rosters(sources[0], ledger_id or roster.hash)
+        for source in sources[1:]:
+            _check_same_rosters(versions, read_rosters(source, roster.hash)[0])
         names = dict.fromkeys(
             name for roster_version in (roster, *versions) for name in roster_version.agencies
         )
@@ -175,6 +179,14 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gat
             ledger_id=ledger_id or roster.hash,
             missing=[name for name in names if name not in by_agency],
         )
+
+
+def _check_same_rosters(rosters: Sequence[Roster], others: Sequence[Roster]) -> None:
+    """Raise `Rewritten` if two valid chains of rosters differ in a version."""
+    for roster, other in zip(rosters, others, strict=False):
+        if roster.hash != other.hash:
+            problem = Sentence("two different rosters of one version are validly signed")
+            raise _disagreement(problem)
 
 
 def _choose_sources(
@@ -192,8 +204,10 @@ def _choose_sources(
         newest = [branch for source in sources if (branch := read_branch(source, eras[-1]))]
         if newest:
             chosen[agency] = max(newest, key=lambda branch: _rank(branch, eras)).source
+            ends = members_of(rosters)[agency].final_heads.values()
             for origin in eras if len(sources) > 1 else ():
-                _check_one_history(sources, chosen[agency], origin)
+                is_ended = any(end.head.era <= origin.era < end.next_era for end in ends)
+                _check_one_history(sources, chosen[agency], origin, may_lag=is_ended or origin == eras[-1])
     return chosen
 
 
@@ -203,17 +217,21 @@ def _rank(newest: PublishedBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
     return newest.checkpoint.size, fork_files, newest.read(WITNESSED_FILE) is not None
 
 
-def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin) -> None:
-    """Raise `Rewritten` if two checkpoints of an era contradict each other, and ``chosen`` lacks one."""
-    branches = {branch.checkpoint: branch for source in sources for branch in read_branches(source, origin)}
+def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin, *, may_lag: bool) -> None:
+    """Raise `Rewritten` if ``chosen`` lacks a checkpoint, unless it ``may_lag`` and none contradicts that."""
+    branches = [branch for source in sources for branch in read_branches(source, origin)]
     exported = read_branches(chosen, origin)
-    for pair in combinations(branches.values(), 2):
-        if pair[0].contradicts(pair[1]) and any(
-            all(held.contradicts(branch) for held in exported) for branch in pair
-        ):
-            raise Rewritten(
-                "{problem}. Export both sources into one folder, one after the other", two_histories(*pair)
-            )
+    for branch in branches:
+        if branch.source is chosen or any(held.contains(branch) for held in exported):
+            continue
+        if other := next(filter(branch.contradicts, branches), None):
+            raise _disagreement(two_histories(branch, other))
+        if not may_lag:
+            raise _disagreement(left_behind(branch))
+
+
+def _disagreement(problem: object) -> Rewritten:
+    return Rewritten("{problem}. Export both sources into one folder, one after the other", problem)
 
 
 def _count_fork_files(source: Source, origin: Origin) -> int:

@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ledger.errors import MissingData, VerificationError
 from ledger.log.layout import LogPath, Source, format_tree_path, read_file
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
-from ledger.tlog.merkle import HASH_BYTES, LEVEL_BITS, check_consistency, prove_consistency
+from ledger.tlog.merkle import (
+    HASH_BYTES,
+    LEVEL_BITS,
+    check_consistency,
+    check_inclusion,
+    prove_consistency,
+    prove_inclusion,
+    root_at,
+)
 from ledger.tlog.note import parse_note
 from ledger.tlog.tiles import TILE_WIDTH, Tile, split_tile
 from pledger.dossier.sources import branches_in
@@ -16,54 +24,68 @@ from pledger.dossier.sources import branches_in
 
 @dataclass(frozen=True, slots=True)
 class TileReader:
-    """The hashes of a log of ``size`` leaves in a static tree, as a `HashReader`."""
+    """The hashes of a log of ``size`` leaves in a static tree, as a `HashReader`. Each tile is read once."""
 
     source: Source
     log: LogPath
     size: int
     level_bits: int = LEVEL_BITS
+    _tiles: dict[LogPath, bytes] = field(default_factory=dict, init=False)
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:
         """Read ``count`` hashes of a level from their tile; raise `MissingData` if the tile is missing."""
         index, first = divmod(start, TILE_WIDTH)
         width = min(TILE_WIDTH, (self.size >> (LEVEL_BITS * level)) - index * TILE_WIDTH)
         path = replace(self.log, file=Tile(level=level, index=index, width=width))
-        data = read_file(self.source, path)
+        data = self._tiles.get(path) or read_file(self.source, path)
         if data is None or len(data) != width * HASH_BYTES:
             raise MissingData("{path} is not there", format_tree_path(path))
+        self._tiles[path] = data
         return split_tile(data, width)[first : first + count]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PublishedBranch:
-    """A branch of an era in a static tree, at the checkpoint that was read. Nothing of it is verified."""
+    """A branch of an era in a static tree, at the checkpoint that was read. Its signature is not checked.
+
+    The methods raise `VerificationError` if the hash tiles do not give the checkpoint's root. So false tiles
+    never look like another history.
+    """
 
     source: Source
     path: LogPath
     """Path of the checkpoint."""
     note: bytes
     checkpoint: Checkpoint
-
-    @property
-    def reader(self) -> TileReader:
-        """The hash tree of the branch."""
-        return TileReader(self.source, self.path, self.checkpoint.size)
+    reader: TileReader
 
     def read(self, file: str | Tile) -> bytes | None:
         """Return a file of this branch, or None."""
         return read_file(self.source, replace(self.path, file=file))
 
     def contains(self, other: PublishedBranch) -> bool:
-        """Return whether this branch equals ``other``, or provably continues it. Equal sizes cost no read."""
-        old, new = other.checkpoint, self.checkpoint
-        if old.size >= new.size or not old.size:
-            return not old.size or (old.size, old.root) == (new.size, new.root)
+        """Return whether this branch equals ``other``, or continues it."""
+        return self.has_state(other.checkpoint.size, other.checkpoint.root)
+
+    def has_state(self, size: int, root: bytes) -> bool:
+        """Return whether the first ``size`` leaves have this root. The full size costs no read."""
+        end = self.checkpoint
+        if size >= end.size or not size:
+            return not size or (size, root) == (end.size, end.root)
+        own_root = root_at(self.reader, size)
         try:
-            proof = prove_consistency(self.reader, old.size, new.size)
-            check_consistency(old.size, new.size, proof, old.root, new.root)
-        except VerificationError:
-            return False
-        return True
+            check_consistency(
+                size, end.size, prove_consistency(self.reader, size, end.size), own_root, end.root
+            )
+        except VerificationError as error:
+            raise VerificationError("{origin}: {problem}", end.origin, error) from None
+        return own_root == root
+
+    def leaf_hash_at(self, index: int) -> bytes:
+        """Return the hash of a leaf."""
+        [hash_], end = self.reader.hashes(0, index, 1), self.checkpoint
+        check_inclusion(hash_, index, end.size, prove_inclusion(self.reader, index, end.size), end.root)
+        return hash_
 
     def contradicts(self, other: PublishedBranch) -> bool:
         """Return whether neither branch continues the other."""
@@ -76,9 +98,9 @@ def read_branch(source: Source, origin: Origin, name: str = "") -> PublishedBran
     note = read_file(source, path)
     if note is None:
         return None
-    return PublishedBranch(
-        source=source, path=path, note=note, checkpoint=parse_checkpoint(parse_note(note).text)
-    )
+    checkpoint = parse_checkpoint(parse_note(note).text)
+    reader = TileReader(source, path, checkpoint.size)
+    return PublishedBranch(source=source, path=path, note=note, checkpoint=checkpoint, reader=reader)
 
 
 def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
@@ -97,4 +119,14 @@ def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationE
         one.checkpoint.root.hex(),
         other.checkpoint.size,
         other.checkpoint.root.hex(),
+    )
+
+
+def left_behind(branch: PublishedBranch) -> VerificationError:
+    """Return the error for a branch that a tree lacks although it has a later era."""
+    return VerificationError(
+        "{origin} had {size} entries with root {root}, and a later era goes on without some of them",
+        branch.checkpoint.origin,
+        branch.checkpoint.size,
+        branch.checkpoint.root.hex(),
     )

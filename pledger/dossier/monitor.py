@@ -24,8 +24,8 @@ from ledger.verify.changes import log_changes, roster_changes
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import make_folder, open_to_append
 from pledger.base.system import held
-from pledger.dossier.publishing import publish
-from pledger.dossier.sources import branches_in
+from pledger.dossier.publishing import RIVALS, publish
+from pledger.dossier.sources import LimitedSource, branches_in
 from pledger.dossier.verified_copy import Verified, VerifiedCopy
 from pledger.protocol.invitation import Invitation
 
@@ -35,6 +35,8 @@ Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
 
 NODES_MAX = 5
 """Most agencies whose nodes a round asks, beside the invitation's node. They are chosen by chance."""
+NODE_BYTES_MAX, NODE_SECONDS_MAX = 256 * 1024 * 1024, 600
+"""Most that a round spends on each of these nodes. They only add what the invitation's node lacks."""
 LOCK_FILE = "watch.lock"
 _FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
 """Rules that leave a verdict incomplete, although an agency has signed two histories."""
@@ -46,7 +48,8 @@ class Observation:
 
     weight: Weight
     code: str
-    """The code of a change, a rule, or one of rewrite, false, unanswered, behind, silent, note."""
+    """The code of a change, a rule, or one of rewrite, removed, rival, false, unanswered, behind, silent,
+    note."""
     text: str
 
 
@@ -60,6 +63,10 @@ class Round:
     """Addresses of the nodes whose files were taken."""
     confirmed: set[LogPath] = field(default_factory=set)
     """The copy's checkpoints whose leaves a node has shown in full."""
+    rewrites: list[tuple[LogPath, str]] = field(default_factory=list)
+    """The copy's checkpoints that a node has given up, each with the text that says so."""
+    rosters: int = 0
+    """Most roster versions that a node has shown."""
     entries: int = 0
 
 
@@ -102,6 +109,7 @@ class Monitor:
             self._ask(_addresses(agency, known, rosters[-1]), found)
         rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
         after = self._copy.verify(rosters, known)
+        found.observations += self._losses(rosters, found)
         found.observations += _verified_news(before, after, rosters)
         found.observations += self._stalled_logs(after, rosters[-1], found, hour)
         found.observations = list(dict.fromkeys(found.observations))
@@ -127,10 +135,28 @@ class Monitor:
         found.asked.add(url)
         with self._connect(url) as source:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
+            if url != self._invitation.url:
+                source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)
             result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
         found.answered.add(url)
         found.confirmed |= result.confirmed
-        found.observations += [Observation("alarm", "rewrite", str(error)) for error in result.rewrites]
+        found.rewrites += [(path, str(error)) for path, error in result.rewrites.items()]
+        found.rosters = max(found.rosters, result.rosters)
+
+    def _losses(self, rosters: Sequence[Roster], found: Round) -> Iterator[Observation]:
+        """Yield what the ledger has given up. An alarm about a file lasts until a person moves the file."""
+        for checkpoint, text in found.rewrites:
+            if checkpoint not in found.confirmed:  # else one node lags, and the verifier judges the branches
+                yield Observation("alarm", "rewrite", text)
+        for path, count in self._copy.removed().items():
+            text = Sentence("{agency}: entries that no longer count: {number}", path.name, count)
+            yield Observation("alarm", "removed", Sentence("{text}; see {path}", text, path))
+        if any((path := self._copy.path / RIVALS).glob("*")):
+            text = Sentence("two different rosters of one version are validly signed")
+            yield Observation("alarm", "rival", Sentence("{text}; see {path}", text, path))
+        if 0 < found.rosters < len(rosters):
+            text = Sentence("no node that answered has roster version {version} any more", len(rosters))
+            yield Observation("doubt", "behind", text)
 
     def _stalled_logs(
         self, verified: Verified, roster: Roster, found: Round, hour: int
@@ -150,6 +176,13 @@ class Monitor:
             if hour - log.bookmark.hour >= self._silent_hours:
                 text = Sentence(
                     "{agency}: no new entry since {hour} UTC", agency, hour_text(log.bookmark.hour)
+                )
+                yield Observation("doubt", "silent", text)
+            elif log.bookmark.hour - hour >= self._silent_hours:  # the log could stay silent until then
+                text = Sentence(
+                    "{agency}: an entry is dated in the future, {hour} UTC",
+                    agency,
+                    hour_text(log.bookmark.hour),
                 )
                 yield Observation("doubt", "silent", text)
 

@@ -7,6 +7,7 @@ largest size of its kind.
 from __future__ import annotations
 
 import os
+import time
 import weakref
 from errno import ELOOP, ENOENT, ENOTDIR
 from http import HTTPStatus
@@ -55,11 +56,12 @@ class DirectorySource:
             raise MissingData("{path} cannot be read: {strerror}", path, error.strerror) from None
 
     def names(self) -> list[str] | None:
-        """Return the names of all files, in order."""
+        """Return the names of all files, in order. A link to a folder counts as a file."""
         names = []
-        for folder, _, files in os.walk(self._path):
+        for folder, folders, files in os.walk(self._path):
             base = Path(folder).relative_to(self._path)
-            names += [(base / file).as_posix() for file in files]
+            links = [name for name in folders if Path(folder, name).is_symlink()]
+            names += [(base / file).as_posix() for file in (*files, *links)]
         return sorted(names)
 
     def branches(self, origin: Origin) -> list[str]:
@@ -138,6 +140,27 @@ class HttpSource:
             if error.status != HTTPStatus.NOT_FOUND:
                 raise
             return None
+
+
+class LimitedSource:
+    """A source that somebody else has chosen, and that must neither fill the disk nor answer for ever."""
+
+    def __init__(self, source: Source, *, bytes_max: int, seconds_max: float) -> None:
+        self._source = source
+        self._bytes_left = bytes_max
+        self._deadline = time.monotonic() + seconds_max
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file of the source; raise `MissingData` once the bytes or the seconds are used up."""
+        if self._bytes_left <= 0 or time.monotonic() >= self._deadline:
+            raise MissingData("it sends too much, or too slowly")
+        data = self._source.read(path, offset, bytes_max=bytes_max)
+        self._bytes_left -= len(data or b"")
+        return data
+
+    def names(self) -> list[str] | None:
+        """Return the names of the source's files."""
+        return self._source.names()
 
 
 def branches_in(source: Source, origin: Origin) -> list[str]:

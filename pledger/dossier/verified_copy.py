@@ -4,10 +4,12 @@
 
     FOLDER/copy/             the static tree
     FOLDER/verified.json     what was verified: a `Verified`
-    FOLDER/entries/AGENCY    16 bytes of each entry id in the agency's log, to find a repeated entry
+    FOLDER/entries/AGENCY    16 bytes of each entry id in the log, to find a repeated or removed entry
+    FOLDER/removed/AGENCY    a line for each entry that has counted, and counts no more
 
-The short way can only accept: logs without problems that have grown by valid leaves. After anything else,
-such as a roster version, an era, a branch or an invalid leaf, the whole copy is verified.
+The short way can only accept: logs without problems that have grown by valid records, grants and
+erasures. After anything else, such as a roster version, a card, a branch or a new witness, the whole copy is
+verified.
 """
 
 from __future__ import annotations
@@ -19,28 +21,31 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from ledger import codec
-from ledger.errors import LedgerError, Malformed
+from ledger.errors import LedgerError, Malformed, MissingData
+from ledger.governance.events import Erasure, Grant
 from ledger.governance.roster import Roster, members_of
-from ledger.log.layout import LogPath, Progress, format_tree_path
-from ledger.log.leaf import parse_leaf
-from ledger.log.state import ChainState, extend
+from ledger.log.layout import COSIGNED_FILES, LogPath, Progress, format_tree_path
+from ledger.log.state import ChainState, JudgedLeaf, extend
 from ledger.origin import Origin, is_era
+from ledger.rules import RULES
 from ledger.sentence import Sentence, pack
+from ledger.tlog.note import parse_note
 from ledger.tlog.tiles import TILE_WIDTH, bundles_of, decode_bundle
-from ledger.verify.agency import AgencyVerifier
 from ledger.verify.bookmark import Bookmark, bookmark_of, state_at
 from ledger.verify.changes import LogCounts, audited_counts, counts_of
 from ledger.verify.ledger import audit
-from ledger.verify.log import LogVerifier
-from pledger.base.files import make_folder, read_file, replace_file
+from ledger.verify.since import lasting_ids
+from pledger.base.files import make_folder, read_file, remove_files, replace_file
 from pledger.base.version import VERSION
 from pledger.base.workers import verify_many
 from pledger.dossier.histories import PublishedBranch, read_branch, read_branches
 from pledger.dossier.sources import DirectorySource
 
-COPY, VERIFIED_FILE, ENTRIES = "copy", "verified.json", "entries"
+COPY, VERIFIED_FILE, ENTRIES, REMOVED = "copy", "verified.json", "entries", "removed"
 ID_BYTES = 16
 """Bytes of an entry id that are kept. Two entries that agree in them only cause a whole verification."""
+_NO_ID = bytes(ID_BYTES)
+"""Stands for a leaf that a repair may drop (`ledger.verify.since.lasting_ids`)."""
 FILE_BYTES_MAX = 1 << 32
 
 
@@ -68,7 +73,7 @@ class Verified:
     """The version of the program. A later version may understand more."""
     rosters: int
     sizes: dict[str, int]
-    """What was verified: the size of each checkpoint, and the number of files in each folder of evidence."""
+    """What was verified: each checkpoint's size, the number of files of evidence, and 1 for each signer."""
     logs: dict[str, VerifiedLog]
     problems: tuple[tuple[str, str], ...]
     """Rule and text of each problem."""
@@ -95,13 +100,20 @@ class VerifiedCopy:
     def verify(self, rosters: Sequence[Roster], last: Verified | None) -> Verified:
         """Verify what the copy has gained since ``last``; store the result, and return it."""
         sizes = dict(self._sizes(rosters))
-        if last and (last.program != VERSION or any(rule == "log.missing" for rule, _ in last.problems)):
+        if last and (
+            last.program != VERSION or any(RULES[rule].error is MissingData for rule, _ in last.problems)
+        ):
             last = None  # the verdict can change although no log has grown
         if last is not None and (last.rosters, last.sizes) == (len(rosters), sizes):
             return last
         verified = (last and self._verify_new(rosters, last, sizes)) or self._verify_all(rosters, sizes)
         replace_file(self._folder / VERIFIED_FILE, codec.dump_json(verified))
         return verified
+
+    def removed(self) -> dict[Path, int]:
+        """Return the files that list removed entries, with their numbers."""
+        paths = sorted(self._folder.glob(f"{REMOVED}/*"))
+        return {path: len(read_file(path, bytes_max=FILE_BYTES_MAX).split()) for path in paths}
 
     def _sizes(self, rosters: Sequence[Roster]) -> Iterator[tuple[str, int]]:
         """Yield the items of `Verified.sizes`. The work does not depend on the number of entries."""
@@ -111,6 +123,7 @@ class VerifiedCopy:
                 origin = Origin(rosters[0].ledger, agency, era)
                 for branch in read_branches(self.source, origin):
                     yield format_tree_path(branch.path), branch.checkpoint.size
+                    yield from ((signer, 1) for signer in _signers(branch))
                 for folder in (f"{origin.path}/evidence", f"{origin.path}/unexplained"):
                     yield folder, len(list(self.path.glob(f"{folder}/*")))
 
@@ -125,7 +138,8 @@ class VerifiedCopy:
         counts, logs = audited_counts(found), {}
         for agency in found.agencies:
             if agency.log is not None:
-                self._store_ids(agency.agency, b"".join(_ids_of(agency, agency.log)))
+                ids = ((entry_id or _NO_ID)[:ID_BYTES] for entry_id in lasting_ids(agency))
+                self._store_ids(agency.agency, b"".join(ids))
                 logs[agency.agency] = _verified_log(
                     agency.log.branch, agency.log.state, counts[agency.agency]
                 )
@@ -155,7 +169,7 @@ class VerifiedCopy:
         logs = dict(last.logs)
         for agency, log in grown.items():
             try:
-                extended = self._extended(log, rosters) if agency in rosters[-1].agencies else None
+                extended = None if _is_ended(log.bookmark.origin, rosters) else self._extended(log, rosters)
             except LedgerError:
                 return None
             if extended is None:
@@ -171,7 +185,7 @@ class VerifiedCopy:
             return None
         for raws in _leaves_from(branch, state.size):
             state, judged = extend(state, raws, lambda entry_id: False, verify_many)
-            if any(leaf.violations for leaf in judged):
+            if not all(map(_is_routine, judged)):
                 return None
             new_ids += [leaf.leaf.header.entry_id[:ID_BYTES] for leaf in judged if leaf.leaf]
             self._progress(str(origin), state.size, branch.checkpoint.size)
@@ -187,8 +201,23 @@ class VerifiedCopy:
         return _verified_log(log.branch, state, counts_of(state, log.counts.entries + len(new_ids)))
 
     def _store_ids(self, agency: str, ids: bytes) -> None:
-        make_folder(self._folder / ENTRIES)
-        replace_file(self._folder / ENTRIES / agency, ids)
+        """Replace an agency's ids. First list those that are gone, and strike out those that are back."""
+        path, listing = self._folder / ENTRIES / agency, self._folder / REMOVED / agency
+        before, listed = (
+            read_file(file, bytes_max=FILE_BYTES_MAX) if file.exists() else b"" for file in (path, listing)
+        )
+        gone = set(listed.decode(errors="replace").split())
+        if not ids.startswith(before):
+            gone.update(entry_id.hex() for entry_id in _split(before) if entry_id != _NO_ID)
+        if gone:
+            gone.difference_update(entry_id.hex() for entry_id in _split(ids))
+        if gone:
+            make_folder(listing.parent)
+            replace_file(listing, "".join(f"{line}\n" for line in sorted(gone)).encode())
+        else:
+            remove_files(listing)
+        make_folder(path.parent)
+        replace_file(path, ids)
 
 
 def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> VerifiedLog:
@@ -205,18 +234,28 @@ def _leaves_from(branch: PublishedBranch, start: int) -> Iterator[list[bytes]]:
         yield raws[max(0, start - bundle.index * TILE_WIDTH) :]
 
 
-def _ids_of(agency: AgencyVerifier, log: LogVerifier) -> Iterator[bytes]:
-    """Yield the shortened id of each entry in the history of ``log``; zeros for bytes that are no leaf."""
-    for branch, size in agency.history(log):
-        for raw in branch.leaves(0, size):
-            try:
-                yield parse_leaf(raw).header.entry_id[:ID_BYTES]
-            except Malformed:
-                yield bytes(ID_BYTES)
+def _signers(branch: PublishedBranch) -> Iterator[str]:
+    """Yield name and key id of each line on a branch's notes. A new key can give away a missing era."""
+    for note in (branch.note, *map(branch.read, COSIGNED_FILES)):
+        with suppress(Malformed):
+            yield from (f"{line.name}+{line.key_id.hex()}" for line in parse_note(note or b"").lines)
+
+
+def _is_ended(origin: Origin, rosters: Sequence[Roster]) -> bool:
+    """Return whether a roster has ended this era, so that new leaves may not count."""
+    return any(origin.era < end.next_era for end in members_of(rosters)[origin.agency].final_heads.values())
+
+
+def _is_routine(leaf: JudgedLeaf) -> bool:
+    """Return whether a leaf is valid, and changes no verdict on other leaves or logs."""
+    return not leaf.violations and all(isinstance(record, Grant | Erasure) for record in leaf.governance)
+
+
+def _split(ids: bytes) -> Iterator[bytes]:
+    return (ids[at : at + ID_BYTES] for at in range(0, len(ids), ID_BYTES))
 
 
 def _has_repeats(known: bytes, new_ids: Sequence[bytes]) -> bool:
     """Return whether a new id stands twice, or among the joined ids in ``known``."""
     distinct = set(new_ids)
-    old_ids = (known[at : at + ID_BYTES] for at in range(0, len(known), ID_BYTES))
-    return len(distinct) < len(new_ids) or not distinct.isdisjoint(old_ids)
+    return len(distinct) < len(new_ids) or not distinct.isdisjoint(_split(known))

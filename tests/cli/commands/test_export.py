@@ -6,6 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from ledger.log.state import head_of
+from tests.ledger.verify.test_agency import tree
+from tests.support.forked_logs import cut, forked, reopened
+from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten
 
@@ -22,6 +26,23 @@ def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) 
     assert {(problem["code"], problem["fault"]) for problem in report["problems"]} == {
         ("log.forked", "owner")
     }
+
+
+@pytest.mark.parametrize("trick", ["shared branch", "new era", "rival roster"])
+def test_a_second_source_cannot_hide_that_it_differs(trick: str, tmp_path: Path) -> None:
+    old, new = forked([1, 3])
+    short = cut(new, 2)
+    if trick == "shared branch":
+        trees = [tree(old), tree(new) | short.files(branch=bytes(32))]
+    elif trick == "new era":
+        trees = [tree(old), tree(short, eras=(reopened([short], kept=head_of(short.state)),))]
+    else:
+        worlds = [World(), World()]
+        for day, world in enumerate(worlds, 30_000):
+            world.next_roster(world.root_names, last_write_day=day)
+        trees = [world.tree() for world in worlds]
+    one, other = (folder_with(files, tmp_path / str(number)) for number, files in enumerate(trees))
+    assert "evidence" in say("export", "--from", one, "--from", other, "-o", tmp_path / "dossier.zip", code=1)
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ import pytest
 from ledger.governance.events import Revoke
 from ledger.log.layout import Source
 from ledger.log.leaf import parse_leaf
+from ledger.origin import Place
 from ledger.verify.bookmark import bookmark_of, state_at
 from ledger.verify.ledger import quiet
 from pledger.dossier import verified_copy
@@ -21,8 +22,10 @@ from pledger.dossier.sources import DirectorySource
 from pledger.protocol.invitation import Invitation
 from pledger.protocol.messages import Unreachable
 from tests.independent_verifier.test_verifier import rich
+from tests.ledger.verify.test_agency import certified, pinned, tree
+from tests.ledger.verify.test_since import TRICKS, shortened
 from tests.support.big_log import fill
-from tests.support.forked_logs import work
+from tests.support.forked_logs import reopened, work
 from tests.support.memory_ledger import HOUR, MemorySource, World, record
 from tests.support.rewrites import rewritten
 
@@ -138,6 +141,78 @@ def test_a_doubt_that_one_node_has_planted_ends_with_its_files(tmp_path: Path) -
         tmp_path, world.ledger_id, everywhere(world.tree() | {name: planted})
     )
     assert watched(tmp_path, world) == set()
+
+
+@pytest.mark.parametrize("trick", TRICKS)
+def test_an_entry_that_valid_steps_have_removed_is_a_lasting_alarm(trick: str, tmp_path: Path) -> None:
+    ledger_id, before, after = shortened(trick)
+    observed(tmp_path, ledger_id, everywhere(before))
+    for _ in range(2):
+        assert ("alarm", "removed") in observed(tmp_path, ledger_id, everywhere(after))
+    (tmp_path / "removed/district").unlink()
+    assert ("alarm", "removed") not in observed(tmp_path, ledger_id, everywhere(after))
+
+
+def test_an_honest_repair_ends_the_alarm_when_it_is_certified(tmp_path: Path) -> None:
+    """The card of the closed branch is not moved, and the second node has never had that branch."""
+    kept, closed = pinned([4, 2])
+    closed.take(closed.leaf(closed.entry([closed.next_card()])))
+    era, ledger_id = reopened([kept, closed]), kept.world.ledger_id
+    observed(tmp_path, ledger_id, everywhere(tree(closed)))
+    repaired = tree(kept, closed, eras=(era,), shared=3)
+    assert ("alarm", "log.forked") in observed(tmp_path, ledger_id, everywhere(repaired))
+    found = observed(tmp_path, ledger_id, {INVITED: certified(repaired, era), ON_CARDS: tree(kept)})
+    assert {weight for weight, _ in found} <= {"news"}
+
+
+def test_a_rival_roster_is_a_lasting_alarm(tmp_path: Path) -> None:
+    first, second = World(), World()
+    first.next_roster(first.root_names, last_write_day=30_000)
+    second.next_roster(second.root_names, last_write_day=30_001)
+    for world in (first, second):
+        watched(tmp_path, world)
+    assert watched(tmp_path, first) == {("alarm", "rival")}
+
+
+def test_a_roster_that_all_nodes_have_forgotten_is_noticed(tmp_path: Path) -> None:
+    world = World()
+    world.next_roster(world.root_names, last_write_day=30_000)
+    watched(tmp_path, world)
+    assert watched(tmp_path, World()) == {("doubt", "behind")}
+
+
+def test_an_entry_from_the_future_does_not_hide_a_freeze(tmp_path: Path) -> None:
+    world = World(("sport",))
+    work(world.logs["sport"], hour=HOUR + 24 * 200)
+    assert watched(tmp_path, world) == {("doubt", "silent")}
+
+
+@pytest.mark.parametrize("sign", ["pin", "cosignature"])
+def test_the_short_way_notices_that_keys_of_another_log_are_held_back(sign: str, tmp_path: Path) -> None:
+    [log] = pinned([1])
+    observed(tmp_path, log.world.ledger_id, everywhere(tree(log)))
+    if sign == "pin":
+        log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | {"sport": (2, bytes(32))})])))
+    else:
+        log.kept["checkpoint.certified"] = log.cosigned(["sport"], keys={"sport": "of a later era"})
+    assert ("doubt", "log.missing") in observed(tmp_path, log.world.ledger_id, everywhere(tree(log)))
+
+
+def test_entries_that_are_declared_suspect_are_news_at_once(tmp_path: Path) -> None:
+    world = World(("sport",))
+    log = world.logs["sport"]
+    watched(tmp_path, world)
+    revoke = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 1))
+    log.take(log.leaf(log.entry([revoke], by="registrar")))
+    assert ("news", "note") in watched(tmp_path, world)
+
+
+@pytest.mark.parametrize("limit", ["NODE_BYTES_MAX", "NODE_SECONDS_MAX"])
+def test_a_node_on_a_card_cannot_keep_a_round_busy(
+    limit: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(f"pledger.dossier.monitor.{limit}", 1 if limit == "NODE_BYTES_MAX" else 0)
+    assert watched(tmp_path, World()) == {("doubt", "unanswered")}
 
 
 def test_a_bookmark_gives_the_state_back() -> None:

@@ -6,6 +6,8 @@ import http.server
 import os
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
 from functools import cache, partial
 from itertools import count
 from pathlib import Path
@@ -14,16 +16,20 @@ from uuid import uuid4
 import fsspec
 import pytest
 
-from ledger.errors import VerificationError
+from ledger.errors import LedgerError, VerificationError
 from ledger.log.layout import Source
+from ledger.log.state import head_of
+from ledger.tlog.checkpoint import parse_checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash
+from ledger.tlog.note import parse_note
 from ledger.verify.ledger import quiet, verify
 from ledger.verify.report import Report
 from pledger.dossier.addresses import open_source
-from pledger.dossier.publishing import publish
+from pledger.dossier.publishing import Publication, publish
 from pledger.dossier.sources import branches_in
+from tests.ledger.verify.test_agency import Files, evidence_of, tree
 from tests.support.big_log import fill
-from tests.support.forked_logs import forked
+from tests.support.forked_logs import cut, forked, reopened, work
 from tests.support.memory_ledger import MemorySource, World
 
 AGENCY = "sport"
@@ -91,11 +97,11 @@ def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
     world = grown(520)
     put(grown(10), str(tmp_path))
     before = judged(world, str(tmp_path))
-    tree = world.tree()
+    files = world.tree()
     for left in count(1):
         try:
             publish(
-                FailingSource(MemorySource(tree), left), world.ledger_id, lambda _: [], str(tmp_path), quiet
+                FailingSource(MemorySource(files), left), world.ledger_id, lambda _: [], str(tmp_path), quiet
             )
             break
         except ConnectionError:
@@ -150,7 +156,7 @@ def test_a_fork_that_the_source_shows_openly_is_no_rewrite(tmp_path: Path) -> No
         world.logs["district"] = main
         source = MemorySource(world.tree() | side.files(branch=leaf_hash(side.leaves[4])))
         result = publish(source, world.ledger_id, partial(branches_in, source), str(tmp_path), quiet)
-    assert (result.files, result.rewrites) == (0, [])
+    assert (result.files, result.rewrites) == (0, {})
 
 
 @pytest.mark.parametrize("file", ["checkpoint", "tile/entries/003.p/44"])
@@ -173,7 +179,127 @@ def test_a_rival_roster_replaces_nothing(tmp_path: Path) -> None:
     with pytest.raises(VerificationError, match="another roster"):
         put(second, str(tmp_path))
     assert (tmp_path / "roster/2.json").read_bytes() == first.roster.raw
-    assert (tmp_path / "rivals/2.json").read_bytes() == second.roster.raw
+    assert [path.read_bytes() for path in tmp_path.glob("rivals/*/2.json")] == [second.roster.raw]
+
+
+def taken(files: Files, folder: Path) -> Publication:
+    """Publish a tree of the usual three agencies, with all branches that it has."""
+    source = MemorySource(files)
+    return publish(source, World().ledger_id, partial(branches_in, source), str(folder), quiet)
+
+
+def content(folder: Path) -> Files:
+    return {
+        path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()
+    }
+
+
+def codes_in(folder: Path) -> set[str]:
+    return {problem.code for problem in judged(World(), str(folder)).problems}
+
+
+def test_false_hash_tiles_make_no_fork_of_a_log_that_has_grown(tmp_path: Path) -> None:
+    """Anybody on the way could otherwise convict an honest agency, in this copy for ever."""
+    old, new = forked([0, 3], shared=2)
+    taken(tree(old), tmp_path)
+    with pytest.raises(VerificationError):
+        taken(tree(new) | {"log/district/1/tile/0/000.p/7": bytes(7 * 32)}, tmp_path)
+    assert content(tmp_path) == tree(old)
+
+
+def test_a_second_checkpoint_of_the_same_tree_destroys_no_leaves(tmp_path: Path) -> None:
+    one, other = forked([3, 3])
+    taken(tree(one), tmp_path)
+    extended = replace(parse_checkpoint(parse_note(one.checkpoint()).text), extensions=("more",))
+    with pytest.raises(LedgerError):
+        taken(
+            tree(other) | {"log/district/1/checkpoint": sign_checkpoint(extended, one.key("log"))}, tmp_path
+        )
+    assert content(tmp_path) == tree(one)
+
+
+def test_false_leaves_are_never_written(tmp_path: Path) -> None:
+    old, new, other = forked([0, 3, 3])
+    taken(tree(old), tmp_path)
+    bundle = "log/district/1/tile/entries/000.p/5"
+    with pytest.raises(VerificationError):
+        taken(tree(new) | {bundle: tree(other)[bundle]}, tmp_path)
+    assert content(tmp_path) == tree(old)
+
+
+@pytest.mark.parametrize("has_main", [True, False])
+def test_a_source_cannot_pass_off_a_log_as_its_own_side_branch(has_main: bool, tmp_path: Path) -> None:
+    old, new = forked([0, 3])
+    files = {name: data for name, data in tree(old).items() if has_main or "district" not in name}
+    taken(files | new.files(branch=bytes(32)), tmp_path)
+    assert content(tmp_path) == tree(new)
+
+
+def test_a_source_cannot_misname_a_branch(tmp_path: Path) -> None:
+    one, other = forked([3, 3])
+    taken(tree(one) | other.files(branch=bytes(32)), tmp_path)
+    assert codes_in(tmp_path) == {"log.forked"}
+
+
+def test_a_rewrite_does_not_hide_behind_a_branch_that_both_histories_share(tmp_path: Path) -> None:
+    old, new = forked([3, 3])
+    taken(tree(old), tmp_path)
+    assert taken(tree(new) | cut(new, 2).files(branch=bytes(32)), tmp_path).rewrites
+
+
+def test_a_rewrite_does_not_hide_behind_a_new_era(tmp_path: Path) -> None:
+    old, short = forked([3, 0])
+    taken(tree(old), tmp_path)
+    assert taken(tree(short, eras=(reopened([short], kept=head_of(short.state)),)), tmp_path).rewrites
+
+
+def test_a_second_history_is_kept_even_if_the_source_fails_afterwards(tmp_path: Path) -> None:
+    old, new = forked([3, 3])
+    taken(tree(old), tmp_path)
+    with pytest.raises(LedgerError):
+        taken(tree(new) | {"log/sport/1/checkpoint": b"broken"}, tmp_path)
+    assert codes_in(tmp_path) == {"log.forked"}
+
+
+def test_a_cosigned_checkpoint_of_another_history_is_kept_for_good(tmp_path: Path) -> None:
+    one, other = forked([3, 3])
+    for log in (one, other, one):
+        taken(tree(one) | {"log/district/1/checkpoint.certified": log.cosigned(["sport"])}, tmp_path)
+    assert codes_in(tmp_path) == {"log.unexplained"}
+
+
+@pytest.mark.parametrize("kind", ["evidence", "unexplained"])
+def test_worthless_pieces_leave_room_for_true_ones(kind: str, tmp_path: Path) -> None:
+    one, other = forked([0, 0])
+    work(one, 64)
+    work(other)
+    taken(tree(one) | {f"log/district/1/{kind}/{n}": one.checkpoint(n + 1) for n in range(64)}, tmp_path)
+    piece = evidence_of(one, other) if kind == "evidence" else other.checkpoint()
+    taken(tree(one) | {f"log/district/1/{kind}/0": piece}, tmp_path)
+    assert codes_in(tmp_path) == {"log.forked" if kind == "evidence" else "log.unexplained"}
+
+
+def test_a_link_to_a_folder_is_named(tmp_path: Path) -> None:
+    """A web server would serve what it leads to."""
+    taken(World().tree(), tmp_path)
+    (tmp_path / "log/sport/2").symlink_to(tmp_path / "log/centre/1", target_is_directory=True)
+    assert judged(World(), str(tmp_path)).warnings == ("'log/sport/2' was not read",)
+
+
+def test_a_copy_that_stops_at_any_write_still_verifies(tmp_path: Path) -> None:
+    old, new = forked([0, 3])
+    files = tree(new) | {"log/district/1/checkpoint.certified": new.cosigned(["sport"])}
+    for last in range(1, 5):
+
+        def stop(label: str, done: int, total: int, last: int = last) -> None:
+            if done == last:
+                raise KeyboardInterrupt
+
+        folder = tmp_path / str(last)
+        taken(tree(old), folder)
+        with suppress(KeyboardInterrupt):
+            publish(MemorySource(files), new.world.ledger_id, lambda _: [], str(folder), stop)
+        assert codes_in(folder) == set()
 
 
 class FailingSource:
