@@ -265,6 +265,8 @@ def test_the_next_command_deletes_the_copies_of_a_killed_backup(clerk: Clerk) ->
 def test_the_open_office_saves_a_backup_and_leads_back_from_damage(clerk: Clerk, stick: Path) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("backup")
+        for relative in ("", "tests", "~nobody-of-this-name"):
+            assert "the whole path" in office.press("Save a backup", folder=relative)
         assert "The backup is saved" in office.press("Save a backup", folder=f'"{stick}"')
         assert "Last backup" in office.text
         with clerk.workspace.locked(patience_s=30):
