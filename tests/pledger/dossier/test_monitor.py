@@ -159,7 +159,7 @@ def test_an_honest_repair_ends_the_alarm_when_it_is_certified(tmp_path: Path) ->
     closed.take(closed.leaf(closed.entry([closed.next_card()])))
     era, ledger_id = reopened([kept, closed]), kept.world.ledger_id
     observed(tmp_path, ledger_id, everywhere(tree(closed)))
-    repaired = tree(kept, closed, eras=(era,), shared=3)
+    repaired = certified(tree(kept, closed, eras=(era,), shared=3), kept)
     assert ("alarm", "log.forked") in observed(tmp_path, ledger_id, everywhere(repaired))
     found = observed(tmp_path, ledger_id, {INVITED: certified(repaired, era), ON_CARDS: tree(kept)})
     assert {weight for weight, _ in found} <= {"news"}
@@ -231,8 +231,10 @@ def test_a_round_without_news_costs_the_same_at_any_size(
     for entries in (1_000, 10_000):
         world = World(("sport",))
         fill(world.logs["sport"], entries)
-        watched(tmp_path / str(entries), world)
+        folder, nodes = tmp_path / str(entries), everywhere(world.tree())
+        hour = world.logs["sport"].state.hour
+        observed(folder, world.ledger_id, nodes, hour)
         reads.clear()
-        assert watched(tmp_path / str(entries), world) == set()
+        assert observed(folder, world.ledger_id, nodes, hour) == set()
         rounds.append(list(reads))
     assert rounds[0] == rounds[1] and not [path for _, path in rounds[0] if "/tile/" in path]
