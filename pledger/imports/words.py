@@ -177,7 +177,7 @@ COLUMNS: Mapping[str, WordList] = {
         "patronymic": "отчество, middle name",
         "local_id": """local id, личный номер, личный код, личное дело, код ученика, код учащегося, student
             number, student num, other id, sourced id, student sourced id, sis user id, id number,
-            admission number, upn, id""",
+            admission number, pupil number, pupil no, номер ученика, upn, id""",
         "name": """фио, ф и о, ученик*, учащ*, обучающ*, воспитанник*, участник*, фамилия имя, фамилия и
             имя, фамилия имя отчество, фамилия и о, фамилия инициалы, список класса, ребенок, ребенка,
             student*, pupil*, name, learner, last first, eleve, nom, schuler*, alumno, jmeno, nazwisko i

@@ -7,9 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from pledger.i18n import LANGUAGES, Language, in_language
 from pledger.imports.questions import Answers, Key
 from pledger.imports.reader import read_sheets
 from pledger.imports.reading import Reading
+from pledger.spoken import texts
 from tests.support.list_files import WRITER, book, judge
 
 ONE, TWO = "Сказкина Алёна", "Небывалов Тихон"
@@ -153,3 +155,9 @@ def test_a_single_day_of_leaving_makes_no_list_of_leavers() -> None:
 
 def test_a_column_with_first_days_that_lie_ahead_is_asked_about() -> None:
     assert asked(read(f"ФИО;Класс;Дата прибытия\n{ONE};7а;28.12.2026\n")) == [("column", "1!C")]
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_pages_own_word_for_a_pupil_number_is_understood(language: Language) -> None:
+    header = in_language(texts()["label"]["local_id"], language)
+    assert values(read(f"{header};Name;Class\n4101;Wren Ida;7A\n"), "local_id") == ["4101"]
