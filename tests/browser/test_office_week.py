@@ -63,7 +63,7 @@ def test_the_errands_of_a_week(
 
     # What is missing, and from whom
     press(say("Classes"))
-    press(say("quarter {number}", "3"))
+    press(say("quarter 3"))
     assert "Физика, " + say("{count} mark", count=1, plural="{count} marks") in browser.text
 
     # A new pupil, who gets a slip
@@ -99,7 +99,7 @@ def test_the_errands_of_a_week(
 
     # A pupil who is freed from a subject
     press(say("Classes"))
-    press(say("quarter {number}", "2"))
+    press(say("quarter 2"))
     press("7а")
     press("?")
     window.choose("said", "year")
