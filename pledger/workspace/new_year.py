@@ -83,6 +83,8 @@ class YearDraft:
     def day_of(self, pupil: Pupil, today: date) -> str:
         """Return the day of a pupil's step. A pupil has at most one enrolment on a day."""
         step = self.steps[pupil.pseudonym]
+        if step.exit_type and not step.day and _enrolled_on(pupil) > self.last_day:
+            return today.isoformat()  # nobody leaves before coming
         if step.exit_type:
             return step.day or self.last_day
         if _enrolled_on(pupil) < (first_day := step.day or self.first_day):

@@ -84,6 +84,12 @@ def test_each_leaver_is_signed_on_the_own_day(
     assert [pupil.left for pupil in clerk.register().pupils.values()] == ["2025-06-25, transferred", "", ""]
 
 
+def test_leavers_who_have_gone_are_imported_like_any_list(clerk: Clerk) -> None:
+    leavers = clerk.file("leavers.csv", LEAVERS)
+    assert [clerk.ask("import", leavers, "--yes")["recorded"] for _ in range(2)] == [2, 0]
+    assert clerk.register().pupils["7a-02"].left == "2025-08-20, transferred"
+
+
 def test_a_step_that_is_signed_in_two_tabs_is_recorded_once(
     clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.clerks import Clerk, live_records
+from tests.support.clerks import Clerk, at_work, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import fill_in, open_class, open_pupil, press_record
 
@@ -90,3 +90,17 @@ def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: Offi
     assert f"{ALENA}: This is recorded already." in fill_in(office, award)
     office.press("Sign")
     assert len(live_records(clerk, "sport_award")) == 3 and len(clerk.entries()) == 3
+
+
+def test_namesakes_in_a_class_are_told_apart_by_their_numbers(clerk: Clerk, office: OfficeClient) -> None:
+    with at_work(clerk) as session:
+        for number in ("7a-01", "7a-02"):
+            session.rename(session.child(number), "O'Neill Ben")
+    labels = {"O'Neill Ben · 7a-01", "O'Neill Ben · 7a-02"}
+    open_column(office)
+    assert labels <= office.page.labels.keys()
+    open_class(office)
+    office.press("Next", kind="sport_award")
+    assert labels <= office.page.labels.keys()
+    office.get("year")
+    assert {f"{label}: leaves" for label in labels} <= office.page.labels.keys()

@@ -174,6 +174,12 @@ def test_a_pupil_who_has_moved_up_already_moves_again_on_another_day() -> None:
     assert draft.day_of(moved, date(2027, 9, 1)) == "2027-09-02"
 
 
+def test_a_pupil_who_came_after_the_last_day_leaves_today() -> None:
+    draft = replace(EMPTY, steps={ADA.pseudonym: Step(exit_type="transferred")})
+    assert draft.day_of(ADA, date(2027, 9, 5)) == "2027-07-20"
+    assert draft.day_of(enrolled(ADA, "8A", "2027-09-01"), date(2027, 9, 5)) == "2027-09-05"
+
+
 @pytest.mark.parametrize(
     "draft",
     [
