@@ -146,7 +146,7 @@ class PupilChooser:
             return pupils, Sentence("which of {count} pupils?", len(pupils))
         if self._is_mixed and not (class_name or is_by_id):
             return pupils, Sentence("most rows are from other schools: is this your pupil?")
-        if pupils[0].has_left and needs_notice:
+        if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):
             return pupils, Sentence("has left the school: do you mean this pupil?")
         return pupils, ""
 
@@ -156,6 +156,12 @@ class PupilChooser:
         size = sum(loose(pupil.class_name) in classes for pupil in self._school.pupils.pupils)
         is_whole = len({pupil.local_id for pupil in self._sure.values()}) >= _WHOLE_CLASS * size
         return classes.pop() if len(classes) == 1 and is_whole else ""
+
+
+def _is_from_before_leaving(mention: Mention, pupil: KnownPupil) -> bool:
+    """Return whether a row names the class that a leaver had in the row's school year."""
+    last_year = pupil.classes[-1][0] if pupil.classes else ""
+    return "" < mention.school_year <= last_year and pupil.was_in(mention.class_name, mention.school_year)
 
 
 def _only_class(pupils: Iterable[KnownPupil]) -> str:
