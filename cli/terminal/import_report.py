@@ -74,10 +74,17 @@ def value_lines(preview: Preview) -> Iterator[str]:
     for name, counts in preview.values.items():
         if name not in _UNSHOWN:
             texts = (
-                value_text(name, value, {}) + (f" x{count}" if len(counts) > 1 else "")
-                for value, count in sorted(counts.items())
+                value_text(name, value, {})
+                + (f" (\N{MULTIPLICATION SIGN}{count})" if len(counts) > 1 else "")
+                for value, count in sorted(counts.items(), key=lambda pair: _in_order(pair[0]))
             )
             yield f"{spoken('label', name)}: {'; '.join(texts)}"
+
+
+def _in_order(value: object) -> tuple[int, str]:
+    """Return a sort key that puts 9 before 10."""
+    text = str(value)
+    return len(text) if text.isdecimal() else 0, text
 
 
 def records_table(preview: Preview) -> Table:

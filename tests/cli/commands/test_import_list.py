@@ -102,7 +102,9 @@ def test_the_account_and_every_value_are_shown_before_the_question(computer: Com
     shown = computer.type("import", path, "--offline", *FACTS, "--set=pupil:5=-", answer="n\n", code=2).stderr
     before = shown.partition("[y/N]")[0]
     assert "6 rows: 3 taken, 3 left out" in before and "row 6: outside of the pupils' rows" in before
-    assert "Type of mark: " in before and "Mark: 4 x2; 5 x1" in before and "Выдумкина Варвара 7а" in before
+    assert (
+        "Type of mark: " in before and "Mark: 4 (×2); 5 (×1)" in before and "Выдумкина Варвара 7а" in before
+    )
 
 
 def test_a_row_that_the_program_loses_stops_the_signing(
