@@ -28,8 +28,8 @@ _TYPED = re.compile(r"\bpledger [a-z]|(?<![\w-])--[a-z]|\b[0-9a-f]{16}")
 """Commands, options and long hexadecimal numbers, which only make sense in a terminal."""
 _ASIDE = re.compile(rf" \([^()]*(?:{_TYPED.pattern})[^()]*\)| \((?:[a-z]+_[a-z_]+|court|misfiled)\)")
 """Parentheses that contain a command or the code of a word."""
-_CODED = re.compile(r"(?:, так как| where) [a-z_]+ (?:=|is) \w+")
-"""A condition with the codes of a field and its value, such as ``where scale = pass_fail``."""
+_CODED = re.compile(r"(?:, так как| where) [a-z_]+ (?:=|is) \w+|: author\.[a-z]+: .*")
+"""A condition with codes, such as ``where scale = pass_fail``, or the node's refusal of a key."""
 _ENDS = re.compile(r"(?<=[.;?!]) ")
 """The space after a sentence or a part of a sentence."""
 _TERM = re.compile(

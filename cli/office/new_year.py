@@ -238,7 +238,7 @@ def _propose_steps(
     classes = {pupil.pseudonym: step.class_name for pupil, step in pairs if step.class_name}
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes), offline=False)
     rows = [
-        (pupil.name, pupil.class_name, f"{_step_text(step)}, {day(draft.fields['date'])}")
+        (office.name_of(pupil), pupil.class_name, f"{_step_text(step)}, {day(draft.fields['date'])}")
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
     ]
     notes = _doubts(year, [pupil for pupil, _ in pairs])

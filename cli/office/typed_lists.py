@@ -159,8 +159,11 @@ def _propose_marks(office: Office, column: MarkColumn, session: Session) -> Page
         typed=column.form_values,
     )
     rows = [
-        *((pupil.name, mark_text(mend.old.fields), mark_text(mend.new[0].fields)) for pupil, mend in mends),
-        *((pupil.name, "", mark_text(record.fields)) for pupil, record in listed.new),
+        *(
+            (office.name_of(pupil), mark_text(mend.old.fields), mark_text(mend.new[0].fields))
+            for pupil, mend in mends
+        ),
+        *((office.name_of(pupil), "", mark_text(record.fields)) for pupil, record in listed.new),
     ]
     return _propose_list(office, session, shown, listed, rows, [mend.new[0] for _, mend in mends])
 
@@ -245,7 +248,10 @@ def add_achievement(office: Office, sent: PageRequest) -> Answer:
         listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
         if listed.problems:
             return _achievement_page(office, sent, ticked, listed.problems)
-        rows = [(pupil.name, "", line_about(record, session.record_schema)) for pupil, record in listed.new]
+        rows = [
+            (office.name_of(pupil), "", line_about(record, session.record_schema))
+            for pupil, record in listed.new
+        ]
         return _propose_list(office, session, shown, listed, rows)
 
     return office.begin(say("Asking the server"), do)

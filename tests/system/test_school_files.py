@@ -22,6 +22,7 @@ GRADES = {
     "Which subject is «PE»?": "PE",
     "Which subject is «Food Preparation & Nutrition»?": "Food Preparation & Nutrition",
 }
+NOTICE = {"notice": ("notice.txt", b"What we record")}
 TERM = {"Which term is it?": "t1", "Which school year is it?": "2026/2027"}
 
 
@@ -40,13 +41,15 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
     """The school has two pupils called James Wilson, and its system writes "Legal Surname"."""
     clerk = english_clerk(tmp_path, nodes)
     with unlocked_office(clerk.home) as office:
-        for enrolled in ("89 pupils are enrolled. Not everything", "1 pupil is enrolled."):
-            read(office, "students-on-roll.xlsx")
-            office.press("Next", {"notice": ("notice.txt", b"What we record")}, shown_on="2026-09-01")
-            for label in office.page.labels if clerk.register().pupils else ():
-                if office.page.labels[label].name == "enrol":
-                    office.fill(label)
-            assert enrolled in office.press("sign")
+        read(office, "students-on-roll.xlsx")
+        office.press("Next", NOTICE, shown_on="2026-09-01")
+        assert "Wilson James · 10B" in office.text.partition("To be signed")[0], "asked above the button"
+        assert "89 pupils are enrolled. Not everything" in office.press("sign")
+        assert "Left out: Wilson James 10B." in office.text
+        read(office, "students-on-roll.xlsx")
+        office.press("Next", NOTICE, shown_on="2026-09-01")
+        office.fill(next(label for label in office.page.labels if label.endswith("Another child?")))
+        assert "1 pupil is enrolled. Next, print the families' slips" in office.press("sign")
 
         office.get("subjects")
         office.press("Add the marks", marks="Emerging\nDeveloping\nSecure\nMastering")
@@ -71,3 +74,8 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         text = office.press("Add it to the draft of the new school year")
         assert "The list lacks these pupils, who leave in the draft: Okafor George" in text
         assert "Pupils in the draft: 30. This can be signed from 20 Jul 2027 on." in text
+
+        monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 9, 2)))
+        office.get("classes")
+        office.follow("9A")
+        assert "Marks: year 2026/2027" in office.follow("last year: 2026/2027")

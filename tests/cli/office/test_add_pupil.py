@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cli.office.test_pupils import ALENA
+from tests.cli.office.test_pupils import ALENA, TIHON
 from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
 from tests.support.office_pages import open_class
@@ -48,6 +48,29 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     office.press("Check it", is_another="1")
     assert "Recorded." in office.press("Sign")
     assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
+
+
+def test_namesakes_are_told_apart_by_their_numbers(office: OfficeClient) -> None:
+    """The new child gets the number from the school's own system."""
+    office.get("add")
+    office.press("Check it", **CHILD | {"name": ALENA, "local_id": "A926"})
+    office.press("Check it", is_another="1")
+    office.press("Sign")
+    namesakes = [f"{ALENA} · 7a-01", f"{ALENA} · A926"]
+    open_class(office)
+    assert {*namesakes, TIHON} <= office.page.links.keys()
+    cards = office.follow("Report cards of all")
+    assert all(name in cards for name in namesakes)
+    open_class(office)
+    office.press("Type marks", subject="Алгебра", term="year")
+    office.fill(namesakes[1], "5")
+    assert f"{namesakes[1]} 5" in office.press("Check it", scale="ru5")
+
+
+def test_the_number_of_another_pupil_is_refused(computer: Computer, office: OfficeClient) -> None:
+    office.get("add")
+    assert ALENA in office.press("Check it", **CHILD, local_id="7a-01")
+    assert "Sign" not in office.buttons and ZLATA not in names(computer)
 
 
 def test_an_enrolled_pupil_is_not_enrolled_again(computer: Computer, office: OfficeClient) -> None:

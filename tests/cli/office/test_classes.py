@@ -65,6 +65,18 @@ def test_the_class_table_marks_a_leaver_and_counts_a_child_with_two_ids_once(
     assert "Nothing yet" not in office.text, "5б has no other pupil"
 
 
+def test_a_correction_does_not_change_the_order_of_subjects(office: OfficeClient) -> None:
+    open_class(office)
+    office.follow("quarter 1")
+    office.follow("4")
+    office.press("Check it", value="5")
+    office.press("Sign")
+    open_class(office)
+    assert "Алгебра Физика" in office.text
+    text = office.follow("Report cards of all")
+    assert text.index("Алгебра") < text.index("Физика")
+
+
 def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> None:
     open_class(office)
     assert row(office, TIHON) == " ?"

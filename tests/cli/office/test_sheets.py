@@ -70,7 +70,11 @@ def sheets_with(text: str) -> list[PrintedSheet]:
 
 def drawn(text: str) -> str:
     """Return the page of these sheets, with the text also as the school's name and telephone."""
-    office = SimpleNamespace(today=TODAY, school=Organisation(title=text, town=text, telephone=text))
+    office = SimpleNamespace(
+        name_of=lambda pupil: pupil.name,
+        today=TODAY,
+        school=Organisation(title=text, town=text, telephone=text),
+    )
     return draw("sheets.html", {"sheets": sheets_with(text), "office": office})
 
 

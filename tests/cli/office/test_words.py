@@ -94,6 +94,11 @@ def test_a_message_of_the_library_is_reworded_but_not_the_users_own_text() -> No
     assert without_commands(message) == "the server's answer lacks the pupil number of «a node in Node.js»"
 
 
+def test_a_page_does_not_quote_the_code_for_ended_rights() -> None:
+    message = "objections may be missing here: author.late: granted until 2027-08-31, received on 2027-09-02"
+    assert without_commands(message) == "objections may be missing here"
+
+
 @pytest.mark.parametrize("language", i18n.LANGUAGES)
 def test_a_term_has_one_name(language: i18n.Language) -> None:
     i18n.use(language)
