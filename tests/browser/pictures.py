@@ -28,7 +28,9 @@ from tests.support.clerks import Clerk, at_work, clerk_of, grant
 from tests.support.programs import program_of
 
 PICTURES = REPOSITORY / "docs" / "pictures"
-HEIGHT_MAX = 1400
+HEIGHT_MAX, PUPIL_HEIGHT = 1400, 660
+OFFICE_WIDTH = 1120
+"""The Russian menu fits into one line."""
 PORTFOLIO_WIDTH, PORTFOLIO_HEIGHT = 760, 1080
 
 
@@ -148,7 +150,7 @@ def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> No
         window.go(lambda: browser.one("button.main").click())
         browser.type("typed", marks.names[0].split()[0])
         window.go(lambda: browser.one(".find button").click())
-        draw(browser, folder / f"pupil-{language}.png", pixels)
+        draw(browser, folder / f"pupil-{language}.png", pixels, PUPIL_HEIGHT)
         for path in every_page(window) if all_pages else ():
             name = re.sub(r"\W+", "-", path).strip("-")
             draw(browser, folder / f"page-{name}-{language}.png", pixels)
@@ -187,9 +189,9 @@ def main(*words: str) -> None:
         pictures(Path(target), language, int(width), all_pages=True)
         return
     for language in LANGUAGES:
-        pictures(PICTURES, language, 1000, all_pages=False)
-    with tempfile.TemporaryDirectory() as scratch:
-        portfolio_picture(Path(scratch), "en")
+        pictures(PICTURES, language, OFFICE_WIDTH, all_pages=False)
+        with tempfile.TemporaryDirectory() as scratch:
+            portfolio_picture(Path(scratch), language)
 
 
 if __name__ == "__main__":
