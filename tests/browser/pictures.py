@@ -124,6 +124,7 @@ def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
     try:
         with open_window(clerk, folder / "window", language) as window:
             window.browser.resize(width)
+            window.browser.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
             window.unlock()
             yield window
     finally:
