@@ -49,7 +49,7 @@ class ReturnedDownload:
     """A download that is imported again."""
 
     sheets: FileSheets
-    """The changed and added rows of a single kind."""
+    """The changed and added rows of a single kind, and the sheets that a person has added."""
     answers: Answers
     """The kind, and the layout of the sheets."""
     is_unchanged: bool
@@ -97,24 +97,28 @@ def read_download(
     }
     fields_by_header = _in_all_languages({name: header_of(name) for name in names})
     kinds_by_title = _in_all_languages({kind: title_of_kind(kind) for kind in KINDS if kind in kinds})
-    tables = [_DownloadedTable.of(sheet, fields_by_header) for sheet in file.sheets]
-    if not all(table.has_first_columns for table in tables):
+    looked_up = (_DownloadedTable.of(sheet, fields_by_header) for sheet in file.sheets)
+    tables = {place: table for place, table in enumerate(looked_up) if table.has_first_columns}
+    if not tables:
         return None
-    changed = [
-        {row: kinds_by_title.get(cells.get(KIND, ""), "") for row, cells in table.changed_rows(owner)}
-        for table in tables
-    ]
-    found = [kind for rows in changed for kind in rows.values()]
+    changed = {
+        place: {row: kinds_by_title.get(cells[KIND], "") for row, cells in table.changed_rows(owner)}
+        for place, table in tables.items()
+    }
+    found = [kind for rows in changed.values() for kind in rows.values()]
     kind = chosen_kind or next(filter(None, found), "")
-    sheets, answers = list[Sheet](), {("kind", ""): kind} if kind else {}
-    for number, (table, rows) in enumerate(zip(tables, changed, strict=True), start=1):
-        sheets.append(table.with_rows([row for row, its_kind in rows.items() if its_kind in (kind, "")]))
+    sheets, answers = [*file.sheets], {("kind", ""): kind} if kind else {}
+    for place, table in tables.items():
+        sheets[place] = table.with_rows([row for row, other in changed[place].items() if other in (kind, "")])
         if kind in kinds:
-            answers |= table.layout(sheets[-1], f"{number}!", kinds[kind])
-    unchanged = sum(len(table.sheet.rows) - 1 for table in tables) - len(found)
+            answers |= table.layout(sheets[place], f"{place + 1}!", kinds[kind])
+    unchanged = sum(len(table.sheet.rows) - 1 for table in tables.values()) - len(found)
     remarks = _remarks(unchanged, sum(other not in (kind, "") for other in found))
-    rest = replace(file, sheets=sheets, remarks=(*file.remarks, *remarks))
-    return ReturnedDownload(sheets=rest, answers=answers, is_unchanged=bool(unchanged) and not found)
+    return ReturnedDownload(
+        sheets=replace(file, sheets=sheets, remarks=(*file.remarks, *remarks)),
+        answers=answers,
+        is_unchanged=bool(unchanged) and not found and len(tables) == len(sheets),
+    )
 
 
 def _in_all_languages(english: Mapping[str, str]) -> dict[str, str]:

@@ -28,7 +28,7 @@ def tables_of(file: FileSheets, school: SchoolData, dialogue: Dialogue) -> Itera
     for number, sheet in enumerate(file.sheets, 1):
         name = f"{file.name}, {sheet.name}" if len(file.sheets) > 1 else file.name
         whole = Grid(key=str(number), file=name, sheet=sheet)
-        parts = [part for part in _parts_of(whole, school, dialogue) if part.rows]
+        parts = [part for part in _parts_of(whole, school, dialogue) if part.rows] if sheet.rows else []
         for count, part in enumerate(parts, 1):
             table = replace(part, key=f"{number}.{count}") if count > 1 else part
             for column in table.columns:

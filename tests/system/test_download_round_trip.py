@@ -106,6 +106,7 @@ def test_a_class_goes_out_and_comes_back(
 
     edited = openpyxl.load_workbook(workbook)
     edited.worksheets[1]["E4"] = "City Cup"
+    edited.create_sheet("Notes").append(["Ask the head about the cup"])
     edited.save(workbook)
     clerk.type("import", workbook, "--yes")
     assert [record.fields["title"] for record in clerk.entries()[-1].records] == ["City Cup"]
