@@ -161,8 +161,9 @@ def test_an_honest_repair_ends_the_alarm_when_it_is_certified(tmp_path: Path) ->
     observed(tmp_path, ledger_id, everywhere(tree(closed)))
     repaired = certified(tree(kept, closed, eras=(era,), shared=3), kept)
     assert ("alarm", "log.forked") in observed(tmp_path, ledger_id, everywhere(repaired))
-    found = observed(tmp_path, ledger_id, {INVITED: certified(repaired, era), ON_CARDS: tree(kept)})
-    assert {weight for weight, _ in found} <= {"news"}
+    for on_cards in (repaired, tree(kept)):
+        found = observed(tmp_path, ledger_id, {INVITED: certified(repaired, era), ON_CARDS: on_cards})
+        assert {weight for weight, _ in found} <= {"news"}
 
 
 def test_a_rival_roster_is_a_lasting_alarm(tmp_path: Path) -> None:

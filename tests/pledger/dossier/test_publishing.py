@@ -202,7 +202,7 @@ def test_false_hash_tiles_make_no_fork_of_a_log_that_has_grown(tmp_path: Path) -
     """Anybody on the way could otherwise convict an honest agency, in this copy for ever."""
     old, new = forked([0, 3], shared=2)
     taken(tree(old), tmp_path)
-    with pytest.raises(VerificationError):
+    with pytest.raises(VerificationError, match="consistency proof"):
         taken(tree(new) | {"log/district/1/tile/0/000.p/7": bytes(7 * 32)}, tmp_path)
     assert content(tmp_path) == tree(old)
 
