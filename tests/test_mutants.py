@@ -52,6 +52,7 @@ def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return made
 
 
+@pytest.mark.slow
 def test_each_check_stands_where_the_list_says() -> None:
     """Each fragment stands once in its module, its replacement compiles, and its tests exist."""
     assert [f"{mutant.name}: {fault}" for mutant in MUTANTS for fault in faults_of(mutant)] == []

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -32,6 +33,7 @@ def with_each_leaf_changed(value: Any) -> Iterator[Any]:
         yield "changed"
 
 
+@pytest.mark.slow
 def test_each_leaf_of_a_roster_is_reported_when_it_changes() -> None:
     roster = json.loads(World(("district", "sport"), opened=False).roster.raw)
     kinds = roster["record_schema"].pop("kinds")

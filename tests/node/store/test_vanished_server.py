@@ -53,6 +53,7 @@ def _answers(host: str) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_a_vanished_server_is_noticed_within_seconds(
     postgres: PostgresServer, network: NamespaceNetwork
 ) -> None:

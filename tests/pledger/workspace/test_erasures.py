@@ -112,6 +112,7 @@ def test_a_node_that_says_destroyed_wipes_nothing(clerk: Clerk, colleague: Clerk
         assert marks(computer) == ["4", "5"] and computer.ask("outbox", "hidden") == {"cases": []}
 
 
+@pytest.mark.slow
 def test_what_both_parents_had_erased_is_destroyed_after_thirty_days(
     clerk: Clerk, colleague: Clerk, deputy: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
