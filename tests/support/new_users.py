@@ -32,14 +32,14 @@ class NewUser:
     def directory(self) -> Path:
         return self.home / ".pledger-agency"
 
-    def run(self, *words: object, code: int = 0, answers: list[str] | None = None) -> Result:
+    def run(self, *words: object, code: int | None = 0, answers: list[str] | None = None) -> Result:
         """Run a command, and check its exit code. With ``answers`` the person sits at a terminal."""
         self.home.mkdir(exist_ok=True)
         environment = {"HOME": str(self.home), "PLEDGER_PASSPHRASE": PASSPHRASE, **self.environment}
         typed = "".join(f"{answer}\n" for answer in answers or ())
         with mock.patch("cli.terminal.output.is_attended", return_value=answers is not None):
             done = CliRunner().invoke(pledger, list(map(str, words)), env=environment, input=typed)
-        assert done.exit_code == code, (words, done.output, done.exception)
+        assert code in (None, done.exit_code), (words, done.output, done.exception)
         return done
 
     def say(self, *words: object, code: int = 0, answers: list[str] | None = None) -> str:

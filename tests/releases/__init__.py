@@ -1,0 +1,4 @@
+"""What each release has written, in a folder named after it. Every later version has to work with it.
+
+``make fixtures`` writes the folder of the present version. All keys and pupils in it are made up.
+"""

@@ -1,0 +1,258 @@
+"""This version, and a version with a further migration, go on with the files of each release."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import gzip
+import json
+import shutil
+from collections.abc import Iterator
+from contextlib import nullcontext
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+import sqlite_utils
+
+from cli.terminal.options import now
+from ledger import codec, crypto
+from ledger.errors import LaterVersion
+from ledger.records.record_types import COUNTRIES
+from ledger.records.slip import link_key, name_hash
+from node.directory.stored_passphrase import read_stored_passphrase
+from node.service.node import open_node
+from node.store.connect import load_postgres, open_read_only
+from node.store.sqlite import SqliteDatabase
+from pledger.client.http_client import HttpClient
+from pledger.protocol.procedures import fetch_json
+from pledger.workspace.settings import open_workspace
+from tests.releases import pins
+from tests.releases.next_version import kill_during, next_version
+from tests.releases.people import People
+from tests.releases.release import NAMES_FILE, RELEASES, Release, file_hashes, move_to_free_ports
+from tests.support.agencies import Nodes, wait_for
+from tests.support.family_slips import HeldSlip
+from tests.support.new_users import NewUser
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(params=RELEASES, ids=str)
+def release(request: pytest.FixtureRequest) -> Release:
+    return request.param  # type: ignore[no-any-return]
+
+
+@pytest.fixture
+def people(release: Release, tmp_path: Path) -> Iterator[People]:
+    with release.unpacked(tmp_path / "copy") as unpacked:
+        yield unpacked
+
+
+@pytest.fixture(params=[nullcontext, next_version], ids=["this version", "next version"])
+def _version(request: pytest.FixtureRequest) -> Iterator[None]:
+    with request.param():
+        yield
+
+
+def secret_in(address: str) -> bytes:
+    return bytes.fromhex(urlsplit(address).fragment[:32])
+
+
+def prizes(records: list[dict[str, Any]]) -> set[str]:
+    return {record["fields"]["title"] for record in records if "title" in record["fields"]}
+
+
+def seen_by_family(release: Release, people: People) -> set[str]:
+    slip = HeldSlip(people.url(), secret_in(release.facts["slip"]), release.facts["digits"])
+    return prizes(slip.ask("see")["records"])
+
+
+def shown_by_link(release: Release, people: People) -> dict[str, Any]:
+    return HeldSlip(people.url(), b"").ask("shown", signer=link_key(secret_in(release.facts["link"])))
+
+
+def name_in(release: Release, shown: dict[str, Any]) -> str:
+    """Decrypt the name that a link shows, and check that the school has vouched for it."""
+    seed = crypto.sealing_seed_of(link_key(secret_in(release.facts["link"])))
+    padded = crypto.open_sealed(crypto.Sealed.NAME, seed, shown["sealed_name"])
+    secret, name, *_ = codec.decode(padded[2 : 2 + int.from_bytes(padded[:2])])
+    assert name_hash(name, secret).hex() == shown["who"]
+    return str(name)
+
+
+def is_award_revoked(people: People) -> bool:
+    """Look the award up as a wallet does: its key in the issuer's document, its bit in the status list."""
+    award = json.loads(Path("award.json").read_bytes())
+    status = award["credentialStatus"]
+    with HttpClient(people.url()) as client:
+        issuer = client.run(fetch_json("/.well-known/did.json"))
+        listed = client.run(fetch_json(urlsplit(status["statusListCredential"]).path))
+    assert award["proof"][0]["verificationMethod"] in issuer["assertionMethod"]
+    assert (listed["id"], listed["issuer"]) == (status["statusListCredential"], award["issuer"]["id"])
+    bits = gzip.decompress(base64.urlsafe_b64decode(listed["credentialSubject"]["encodedList"][1:] + "=="))
+    byte, bit = divmod(int(status["statusListIndex"]), 8)
+    return bool(bits[byte] & 0x80 >> bit)
+
+
+def check_ledger_grew(release: Release, people: People) -> None:
+    """Assert that the other agency has cosigned all, and that the logs continue the release's dossier."""
+    people.settle()
+    demands = ("--ledger", release.facts["ledger_id"], "--level", "certified", "--since", "dossier.zip")
+
+    def is_verified() -> bool:
+        report = json.loads(
+            people.user.run("verify", people.url("sport"), *demands, "--json", code=None).stdout
+        )
+        assert report.get("verdict") != "failed", report
+        return report.get("verdict") == "verified" and bool(report["added"])
+
+    wait_for(is_verified, "the verdict")  # a node may add an entry of its own at any moment
+
+
+@pytest.mark.usefixtures("_version")
+def test_nodes_workspace_slip_link_and_award_go_on(release: Release, people: People) -> None:
+    people.serve()
+    people.settle()
+    people.ask("outbox", "send")
+    people.award("After the upgrade")
+    check_ledger_grew(release, people)
+    everything = {"Bebras", "Signed without a network", "After the upgrade"}
+    assert prizes(people.ask("portfolio", "p1")["records"]) == seen_by_family(release, people) == everything
+    assert "subject_result" not in {record["kind"] for record in people.ask("portfolio", "p2")["records"]}
+    shown = shown_by_link(release, people)
+    assert prizes(shown["records"]) == {"Bebras"} and name_in(release, shown) == release.facts["pupils"]["p1"]
+    gone = {name for name in release.names if name.startswith("json ")} - set(pins.json_keys(people))
+    assert not gone, f"see docs/STABILITY.md. Only after CHANGELOG.md has announced it, edit {NAMES_FILE}"
+
+    assert not is_award_revoked(people)
+    people.ask("withdraw", release.facts["prize"], "--reason", "entered_in_error", "--yes")
+    people.pause(hours=2)
+    assert is_award_revoked(people)
+
+
+@pytest.mark.usefixtures("_version")
+def test_both_backups_are_restored_after_the_loss_of_all_else(release: Release, people: People) -> None:
+    [of_node], [of_workspace] = (list(Path("backups").glob(f"{name}-*")) for name in ("district", "oakfield"))
+    root_key = shutil.copy("district/keys/root.key", "root.key")
+    shutil.rmtree("district")
+    people.ask("node", "restore", of_node, "--keys", "backup-keys", "--dir", "district", "--check")
+    people.ask("node", "restore", of_node, "--keys", "backup-keys", "--dir", "district")
+    move_to_free_ports(people.folder)
+    shutil.rmtree("clerk")
+    people.serve()
+    people.stop()
+    people.ask("repair", "open", "--reason", "restored", "--root-key", root_key, "--dir", "district", "--yes")
+    people.serve()
+    people.settle()
+    people.ask("staff", "restore", of_workspace, "--node", people.url())
+    assert {pupil["local_id"]: pupil["name"] for pupil in people.ask("pupils")["pupils"]} == release.facts[
+        "pupils"
+    ]
+    people.award("After the restore")
+    assert prizes(people.ask("portfolio", "p1")["records"]) == {"Bebras", "After the restore"}
+    check_ledger_grew(release, people)
+
+
+def test_three_years_later_only_rights_and_link_have_ended(release: Release, people: People) -> None:
+    people.serve()
+    people.pause(days=3 * 365)
+    assert seen_by_family(release, people) == {"Bebras"} and not is_award_revoked(people)
+    assert shown_by_link(release, people)["ended"]
+    until = now().date() + datetime.timedelta(days=300)
+    rights = (
+        "--role",
+        "clerk",
+        "--school",
+        "oakfield",
+        "--kinds",
+        "all",
+        "--from",
+        now().date(),
+        "--until",
+        until,
+    )
+    key = open_workspace(Path("clerk")).public_key().hex()
+    people.ask("staff", "grant", key, *rights, "--agency-dir", "district")
+    people.award("Years later")
+    assert "Years later" in seen_by_family(release, people)
+    check_ledger_grew(release, people)
+
+
+@pytest.mark.parametrize("store", ["SQLite", "PostgreSQL"])
+def test_a_node_s_upgrade_survives_kills(
+    release: Release, people: People, store: str, request: pytest.FixtureRequest
+) -> None:
+    """The first kill comes before any commit, the second between the commits of the two databases."""
+
+    def start() -> None:
+        passphrase = read_stored_passphrase(Path("district")) or ""
+        open_node(people.agency("district").config(), passphrase, is_vouched=False).close()
+
+    def upgraded() -> list[bool]:
+        config = people.agency("district").config()
+        with open_read_only(config.keys_database, ()) as keys, open_read_only(config.log_database, ()) as log:
+            return ["upgraded" in database.tables() for database in (keys, log)]
+
+    def databases_and_keys() -> dict[str, str]:
+        files = file_hashes(people.folder / "district")
+        return {name: digest for name, digest in files.items() if not name.endswith(("-wal", "-shm"))}
+
+    here = ("--dir", "district")
+    people.ask("node", "moved", "--yes", *here)
+    start()
+    owner: type = SqliteDatabase
+    if store == "PostgreSQL":
+        server = request.getfixturevalue("postgres")
+        stores = ("--log-store", server.new_database(), "--key-store", server.new_database())
+        people.ask("node", "store", "copy", *stores, *here)
+        owner = load_postgres("")
+    kill_during(start, owner, "_commit")
+    start()  # the older version still starts
+    assert upgraded() == [False, False]
+    kill_during(start, owner, "_commit", call=2)
+    assert upgraded() == [True, False]
+    with next_version():
+        people.serve()
+        people.settle()
+        people.award("After the kills")
+        assert {"Bebras", "After the kills"} <= seen_by_family(release, people)
+        people.stop()
+        backup = people.ask("node", "backup", *here, "--to", "backups", "--keys", "backup-keys")["backup"]
+    before = databases_and_keys()
+    restore = ("node", "restore", backup, "--keys", "backup-keys", *here, "--yes")
+    assert "upgrade this program" in people.user.say(*restore, code=5)
+    with pytest.raises(LaterVersion, match="upgrade this program"):
+        start()
+    assert databases_and_keys() == before and upgraded() == [True, True]
+
+
+def test_a_workspace_s_upgrade_survives_a_kill(release: Release, people: People) -> None:
+    path, pupils = Path("clerk/workspace.db"), people.ask("pupils")
+    before = path.read_bytes()
+    kill_during(lambda: open_workspace(Path("clerk")).rosters(), sqlite_utils.Database, "commit")
+    assert path.read_bytes() != before, "the kill left a half-written file"
+    assert people.ask("pupils") == pupils  # the older version still works
+    with next_version():
+        assert people.ask("pupils") == pupils
+        people.award("After the kill", "--offline")
+    upgraded = path.read_bytes()
+    [backup] = Path("backups").glob("oakfield-*")
+    for words in (("pupils",), ("staff", "restore", backup)):
+        assert "upgrade this program" in people.user.say(*words, code=5)
+    assert path.read_bytes() == upgraded
+
+
+@pytest.mark.parametrize("country", COUNTRIES)
+def test_a_ledger_with_a_schema_of_the_release_works_when_the_shipped_schemas_change(
+    release: Release, country: str, tmp_path: Path, nodes: Nodes
+) -> None:
+    user, today = NewUser(tmp_path), now().date()
+    with next_version():
+        schema = release.folder / f"record-schema-{country}.json"
+        user.init("--record-schema", schema, "--school", "oakfield", "--school-title", "Oakfield School")
+        user.serve(nodes)
+        user.ask("enrol", "p1", "Ada Byron", "--class", "7A", "--notice", "model", "--shown-on", today)
+        user.ask("append", "contest_award", "title=Bebras", f"date={today}", "--pupil", "p1")
+        assert prizes(user.ask("portfolio", "p1")["records"]) == {"Bebras"}
