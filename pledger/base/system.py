@@ -7,8 +7,7 @@ On Windows:
 - Folders cannot be synced. The file system decides whether a new name survives a power cut.
 - Files have no mode. The folder decides who may read a file: in a user's own profile, only this user.
 
-``make types`` also checks the code as Windows runs it, and `tests/support/windows.py` runs commands as on
-Windows.
+``make types-windows`` checks the types as on Windows, and ``make test-windows`` runs the wheel under Wine.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import BinaryIO, TypeAlias
+from typing import BinaryIO, TextIO, TypeAlias
 
 from ledger.sentence import Sentence
 
@@ -282,6 +281,17 @@ def user_language() -> str:
     if sys.platform != "win32":
         return ""
     return "ru" if ctypes.windll.kernel32.GetUserDefaultUILanguage() & 0x3FF == _RUSSIAN else ""
+
+
+def is_terminal(stream: TextIO) -> bool:
+    """Return whether a stream is a terminal.
+
+    On Windows ``isatty`` is also true of the device NUL, where nobody would answer a question.
+    """
+    if sys.platform == "win32" and stream.isatty():
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(stream.fileno()))
+        return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_uint32())))
+    return stream.isatty()
 
 
 def has_colours() -> bool:

@@ -217,11 +217,13 @@ def test_a_pipe_gets_whole_lines() -> None:
     assert long in _shown({}, Table(columns=["hash"], rows=[[long]])).stdout
 
 
-def test_text_that_the_stream_cannot_take_is_escaped() -> None:
-    runner = CliRunner(charset="ascii")
-    result = runner.invoke(pledger, ["admit", "школа"])
-    assert result.exit_code == 2
-    assert "\\u0448" in result.stderr
+@pytest.mark.parametrize(("is_terminal", "shown"), [(False, "школа"), (True, "\\u0448")])
+def test_a_pipe_gets_utf_8_and_a_terminal_gets_escapes_for_letters_that_it_lacks(
+    is_terminal: bool, shown: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(output, "is_terminal", lambda _: is_terminal)
+    result = CliRunner(charset="cp1252").invoke(pledger, ["admit", "школа"])
+    assert result.exit_code == 2 and shown in result.stderr_bytes.decode()
 
 
 def test_without_a_console_a_command_works_and_nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
