@@ -28,10 +28,12 @@ ENV PATH=/opt/pledger/bin:$PATH PYTHONUNBUFFERED=1
 USER pledger
 WORKDIR /var/lib/pledger
 EXPOSE 8700
-# Asked where node.toml says that it listens, which need not be 127.0.0.1.
+# Asked where node.toml says that it listens, which need not be 127.0.0.1. The volume is an agency's directory, or the
+# home in which `init` has made that directory.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 \
-  CMD ["python", "-c", "import http.client, tomllib; \
-node = http.client.HTTPConnection(tomllib.load(open('node.toml', 'rb'))['listen'], timeout=4); \
+  CMD ["python", "-c", "import http.client, os, tomllib; \
+config = next(filter(os.path.exists, ['node.toml', '.pledger-agency/node.toml'])); \
+node = http.client.HTTPConnection(tomllib.load(open(config, 'rb'))['listen'], timeout=4); \
 node.request('GET', '/healthz'); exit(node.getresponse().status != 200)"]
 ENTRYPOINT ["pledger"]
 CMD ["node", "run"]

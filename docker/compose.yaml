@@ -1,6 +1,7 @@
 # Three agencies that know each other by name. `docker/smoke.sh` makes their directories and shows how they are used.
 x-agency: &agency
   image: ${PLEDGER_IMAGE:-pledger}
+  hostname: agency  # a node takes a new name for a sign that its database was copied
   environment:
     PLEDGER_PASSPHRASE_FILE: /run/pledger/passphrase
     PGPASSFILE: /run/pledger/pgpass

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the image, founds a ledger of three agencies in containers, appends through the published ports, kills one
-# container and cuts another off the network, and verifies the dossier in a container without any network.
+# Builds the image, and runs one agency with one volume. Then founds a ledger of three agencies in containers, appends through
+# the published ports, kills one container and cuts another off the network, and verifies the dossier without any network.
 # Ends with status 0 only if all of it holds, and leaves nothing behind but a base image (KEEP=1 leaves it running).
 #   docker/smoke.sh            needs root, as files are given to the container's user, and an engine or Debian's docker.io
 set -euo pipefail
@@ -26,6 +26,8 @@ clean_up() {
     [ "$status" = 0 ] || compose logs --tail 20 2>/dev/null || true
     if [ -z "${KEEP:-}" ]; then
         compose down --volumes --timeout 5 >/dev/null 2>&1 || true
+        docker rm --force pledger-smoke-single >/dev/null 2>&1 || true
+        docker volume rm --force pledger-smoke-single >/dev/null 2>&1 || true
         docker image rm --force $PLEDGER_IMAGE >/dev/null 2>&1 || true
         docker image prune --force --filter label=pledger.stage=build >/dev/null 2>&1 || true
         [ -z "$engine_pid" ] || { kill "$engine_pid" && wait "$engine_pid" 2>/dev/null; } || true
@@ -99,6 +101,26 @@ found_ledger() {
     for name in sport centre; do pledger join --wait --yes --dir "agencies/$name" >/dev/null 2>"$work/last" || { cat "$work/last" >&2; fail "join"; }; done
 }
 
+is_healthy() { [ "$(docker inspect --format '{{.State.Health.Status}}' "$1")" = healthy ]; }
+
+# One agency as README.md describes it. The second container has nothing but the first one's volume.
+run_single_agency() {
+    local name=pledger-smoke-single id
+    local image=(--hostname agency --volume "$name:/var/lib/pledger" "$PLEDGER_IMAGE")
+    local node=(docker run --detach --name "$name" --health-interval 1s --publish "127.0.0.1:$DISTRICT_PORT:8700" "${image[@]}")
+    local clerk=(docker run --rm --network host --env "PLEDGER_PASSPHRASE=the clerk of the smoke test" "${image[@]}")
+    id=$("${clerk[@]}" --json init --agency single --school school-1 --school-title "School 1" \
+        --url "$(url district)" --listen 0.0.0.0:8700 | field ledger_id)
+    "${node[@]}" >/dev/null
+    until_true 60 "the single node is not healthy" is_healthy $name
+    "${clerk[@]}" enrol p1 "Nadia Fernleigh" --class 10A --notice model --shown-on 2026-09-01 >/dev/null
+    docker rm "$(docker stop $name)" >/dev/null
+    "${node[@]}" >/dev/null
+    until_true 60 "the single node is not healthy in a new container" is_healthy $name
+    "${clerk[@]}" verify >"$work/last" && "${clerk[@]}" portfolio p1 >/dev/null || { cat "$work/last" >&2; fail "the ledger is not the same"; }
+    docker rm --force $name >/dev/null
+}
+
 url() { echo "http://127.0.0.1:${port[$1]}"; }
 sequences() { pledger --json node status --url "$(url "$1")" | grep -q '"is_sequencing": true'; }
 
@@ -140,6 +162,8 @@ docker build --build-arg BASE=$base -f docker/Dockerfile -t $PLEDGER_IMAGE . >"$
     || { tail -20 "$work/build.log" >&2; fail "the image cannot be built"; }
 say "built the image: $(docker image inspect $PLEDGER_IMAGE --format '{{.Size}}' | awk '{printf "%d MB", $1/1e6}')"
 [ "$(docker run --rm --entrypoint id $PLEDGER_IMAGE -u)" = 10001 ] || fail "the image runs as root"
+run_single_agency
+say "init and a node share one volume, and the ledger outlives its container"
 found_ledger
 say "founded ledger $ledger"
 compose up --detach --quiet-pull >/dev/null 2>&1 || compose up --detach
@@ -164,7 +188,7 @@ docker network connect --alias sport "$network_name" "$(compose ps -q sport)"
 until_true 60 "sport did not catch up after the partition" holds sport "$((size + 2))"
 say "sport was cut off, came back, and caught up"
 
-until_true 60 "the container of district is not healthy" sh -c "[ \$(docker inspect --format '{{.State.Health.Status}}' $(compose ps -q district)) = healthy ]"
+until_true 60 "the container of district is not healthy" is_healthy "$(compose ps -q district)"
 docker exec "$(compose ps -q district)" python -c \
     "import urllib.request as web; exit(b'pledger_log_entries' not in web.urlopen('http://sport:9700/metrics').read())" \
     || fail "sport does not answer Prometheus"
