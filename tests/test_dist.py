@@ -18,9 +18,9 @@ from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
+from tests.support.distribution import build, run
 from tests.support.operator_commands import founded
 from tests.support.programs import english_clerk
-from tests.support.tweetnacl import need_npm
 
 pytestmark = pytest.mark.slow
 
@@ -36,13 +36,6 @@ RECEIPT_VERIFIER = ("proofbundle==6.3.1", "rfc8785")
 """Only the environment of the examples gets this tool: it would add a plugin to pytest."""
 
 
-def run(*command: object, cwd: Path) -> str:
-    """Run a command that must succeed; return what it printed."""
-    done = subprocess.run(list(map(str, command)), cwd=cwd, capture_output=True, text=True)
-    assert done.returncode == 0, f"{command}: {done.stdout[-2000:]}{done.stderr[-2000:]}"
-    return done.stdout
-
-
 def install(environment: Path, *words: object) -> None:
     """Install into a virtual environment that has no pip of its own."""
     pip = (sys.executable, "-m", "pip", "--python", environment / "bin" / "python")
@@ -51,18 +44,8 @@ def install(environment: Path, *words: object) -> None:
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with a wheel and an sdist of this checkout, built in a copy of what git would hand out."""
-    if not (ROOT / ".git").exists():
-        pytest.skip("this is no checkout: what is here was handed out already")
-    need_npm()
-    folder = tmp_path_factory.mktemp("dist")
-    source = folder / "source"
-    for name in run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=ROOT).splitlines():
-        if (ROOT / name).is_file():
-            (source / name).parent.mkdir(parents=True, exist_ok=True)
-            (source / name).write_bytes((ROOT / name).read_bytes())
-    run(sys.executable, "-m", "build", "--outdir", folder, cwd=source)
-    return folder
+    """A folder with a wheel and an sdist of this checkout."""
+    return build(tmp_path_factory.mktemp("dist")).parent
 
 
 @pytest.fixture(scope="module")

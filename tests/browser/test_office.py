@@ -32,8 +32,6 @@ return axe.run(options).then((all) =>
   all.violations.map((fault) => [fault.id, ...fault.nodes.map((node) => node.html)]));
 """
 """Runs all rules of axe, or the named rules. In the dark only colours differ."""
-WINDOWS = "tests.support.windows"
-"""Runs pledger as on Windows, which Russian schools have."""
 LINKED = {
     "class/{class}/{year}/{term}",
     "class/{class}/{year}/{term}/cards",
@@ -49,7 +47,7 @@ LINKED = {
 
 def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit: Sit) -> None:
     """Afterwards no file on the disk names a pupil."""
-    window = sit(clerk, "ru", program=WINDOWS)
+    window = sit(clerk, "ru")
     browser = window.browser
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
@@ -133,7 +131,7 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     terms = [first.replace("q1", term) for term in ("q1", "q2", "q3", "q4")]
     year = first.replace("q1", "year").replace(";term", ";year")
     clerk.type("import", clerk.file("marks.csv", "\n".join([columns, *terms, year])), "--yes")
-    window = sit(clerk, "ru", program=WINDOWS)
+    window = sit(clerk, "ru")
     browser = window.browser
     assert judged(browser) == {}
     window.unlock()

@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import io
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -28,6 +29,8 @@ from pledger import i18n
 from tests.support.staff_workspace import PASSPHRASE
 
 DEADLINE_S = 30
+WORK_S = 300
+"""Deadline for work with a progress bar."""
 _NO_END = {"input", "meta", "link", "br", "hr", "img"}
 _UNSEEN = {"script", "style", "title"}
 _PARTS = {"p", "div", "h1", "h2", "tr", "li", "label", "button", "legend", "option", "summary", "nav"}
@@ -320,7 +323,9 @@ class OfficeClient:
     async def _exchange(self, method: str, url: str, *form: Any) -> None:
         """Request a page, and reload the page until its work has ended."""
         is_page = await self._ask(method, url, *form)
+        end_s = time.monotonic() + WORK_S
         while is_page and self.is_patient and "data-running" in self.html:
+            assert time.monotonic() < end_s, self.text
             await asyncio.sleep(0.01)  # else it would take the processor from what it waits for
             is_page = await self._ask("GET", self.url, (), {})
 

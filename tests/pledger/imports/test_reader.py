@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import ctypes
 from collections.abc import Callable
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
-from pledger.base import system
 from pledger.errors import ListMalformed
 from pledger.imports import reader
 from pledger.imports.sheet import FIRST_DAYS, shown_number
@@ -87,30 +83,6 @@ def test_a_child_that_takes_too_long_is_ended(monkeypatch: pytest.MonkeyPatch) -
     """No computer starts Python in a millisecond."""
     monkeypatch.setattr(reader, "TIME_S_MAX", 0.001)
     assert "seconds" in refusal(b"name;value\na;5\n")
-
-
-def test_on_windows_the_child_enters_a_job_with_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The numbers are those of JOBOBJECT_EXTENDED_LIMIT_INFORMATION in 64 bits."""
-    calls = list[Any]()
-
-    def set_limits(job: Any, what: int, limits: Any, size: int) -> bool:
-        raw = ctypes.string_at(limits, size)
-        calls.append(
-            (job.value, what, size, *(int.from_bytes(raw[at : at + 4], "little") for at in (16, 112)))
-        )
-        return True
-
-    def assign(job: Any, process: Any) -> bool:
-        calls.append((job.value, ctypes.c_ssize_t(process.value).value))
-        return True
-
-    kernel = SimpleNamespace(
-        CreateJobObjectW=lambda *_: 7, SetInformationJobObject=set_limits, AssignProcessToJobObject=assign
-    )
-    monkeypatch.setattr(system, "sys", SimpleNamespace(platform="win32"))
-    monkeypatch.setattr(ctypes, "windll", SimpleNamespace(kernel32=kernel), raising=False)
-    system.limit_own_memory(MEBIBYTE)
-    assert calls == [(7, 9, 144, 0x100, MEBIBYTE), (7, -1)]
 
 
 def test_a_far_cell_is_read_like_any_other() -> None:

@@ -1,0 +1,41 @@
+"""Builds the wheel and the sdist that people get."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.agencies import REPOSITORY
+from tests.support.tweetnacl import need_npm
+
+INSTALLATION_S = 300
+"""Deadline for a command that downloads and installs."""
+
+
+def run(*command: object, cwd: Path) -> str:
+    """Run a command that must succeed; return what it printed."""
+    done = subprocess.run(
+        list(map(str, command)), cwd=cwd, capture_output=True, text=True, timeout=INSTALLATION_S
+    )
+    assert done.returncode == 0, f"{command}: {done.stdout[-2000:]}{done.stderr[-2000:]}"
+    return done.stdout
+
+
+def build(folder: Path) -> Path:
+    """Build an sdist and its wheel in ``folder``, from a copy of what git would hand out; return the
+    wheel."""
+    if not (REPOSITORY / ".git").exists():
+        pytest.skip("this is no checkout: what is here was handed out already")
+    need_npm()
+    source = folder / "source"
+    names = run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=REPOSITORY)
+    for name in names.splitlines():
+        if (REPOSITORY / name).is_file():
+            (source / name).parent.mkdir(parents=True, exist_ok=True)
+            (source / name).write_bytes((REPOSITORY / name).read_bytes())
+    run(sys.executable, "-m", "build", "--outdir", folder, cwd=source)
+    [wheel] = folder.glob("*.whl")
+    return wheel

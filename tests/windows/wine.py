@@ -1,0 +1,163 @@
+"""A Windows computer under Wine, with the wheel in a virtual environment of a real Windows Python.
+
+The user's name, and so every path, has Cyrillic letters and a space. The computer's code page is Western, and
+has none of these letters.
+
+Wine has no PowerShell, and does not enforce the memory limit of a job. For these two,
+``tests/pledger/base/test_system.py`` checks what pledger hands to Windows.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path, PureWindowsPath
+from typing import Any
+
+import pytest
+
+from tests.support.agencies import DEADLINE_S
+from tests.support.distribution import INSTALLATION_S, build, run
+
+PYTHON = "3.12"
+USER = "Анна Петрова"
+PROFILE = PureWindowsPath("C:/users", USER)
+PASSPHRASE = "четыре слова для ключа"
+PROGRAMS = ("wine", "wineserver", "x86_64-w64-mingw32-ld", "micromamba")
+WESTERN, RUSSIAN = "en_US.UTF-8", "ru_RU.UTF-8"
+"""Wine takes code page and language from the name of the locale."""
+SWITCHED_OFF = (
+    "wbemprox",  # Python's module `platform` crashes in it
+    "winedbg.exe",  # waits for a click after a crash
+    "mscoree",  # offers a download
+    "mshtml",  # offers a download
+    "winemenubuilder.exe",  # writes menus for Linux
+    "mountmgr.sys",  # doubles the time of each `stat`
+)
+FROM_MICROSOFT = "ucrtbase=n,b"
+"""Python brings Microsoft's C library along. Wine's own gives no error number for a locked file."""
+ON_ONE_CORE = ("taskset", "--cpu-list", str(max(os.sched_getaffinity(0))))
+"""Each access to a file is a message to Wine's server, which answers sooner on the same core."""
+LAUNCHERS = """
+import sysconfig
+from importlib.metadata import distribution
+from distlib.scripts import ScriptMaker
+
+maker = ScriptMaker(None, sysconfig.get_path("scripts"))
+for script in distribution("portfolio-ledger").entry_points:
+    maker.make(f"{script.name} = {script.value}", {"gui": script.group == "gui_scripts"})
+"""
+"""Makes ``pledger.exe`` and ``pledger-office.exe`` with pip's library. pip itself is too slow under Wine."""
+
+
+class Windows:
+    """Runs Windows programs in the user's profile, which Linux sees as ``profile``."""
+
+    def __init__(self, folder: Path) -> None:
+        self.profile = folder / "wine/drive_c/users" / USER
+        self._environment = {
+            "PATH": os.environ["PATH"],
+            "HOME": str(folder),
+            "USER": USER,
+            "LOCPATH": str(folder / "locales"),
+            "LC_ALL": WESTERN,
+            "WINEPREFIX": str(folder / "wine"),
+            "WINEPATH": f"{PROFILE / 'venv/Scripts'};{PureWindowsPath('Z:', folder, 'python/Library/bin')}",
+            "WINEDEBUG": "-all",
+            "WINEDLLOVERRIDES": f"{','.join(SWITCHED_OFF)}=d;{FROM_MICROSOFT}",
+            "PLEDGER_PASSPHRASE": PASSPHRASE,
+        }
+
+    def control(self, *command: str) -> int:
+        """Run a program of Wine, and return its exit code. It gets no pipe: its servers would keep it
+        open."""
+        nothing = subprocess.DEVNULL
+        streams = {"stdin": nothing, "stdout": nothing, "stderr": nothing}
+        return subprocess.run(
+            [*ON_ONE_CORE, *command], env=self._environment, timeout=INSTALLATION_S, **streams
+        ).returncode
+
+    @contextlib.contextmanager
+    def start(
+        self, *command: object, variables: Mapping[str, str] | None = None, **options: Any
+    ) -> Iterator[subprocess.Popen[bytes]]:
+        """Yield a running program, and kill it afterwards. Its streams are pipes, unless ``options``
+        differ."""
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        environment = {**self._environment, **(variables or {})}
+        words = [*ON_ONE_CORE, "wine", *map(str, command)]
+        with subprocess.Popen(words, cwd=self.profile, env=environment, **streams | options) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    def run(self, *command: object, code: int = 0, piped: bytes = b"", **options: Any) -> tuple[str, str]:
+        """Run a program, check its exit code, and return its output and its errors, which must be UTF-8."""
+        with self.start(*command, **options) as process:
+            output, errors = process.communicate(piped, DEADLINE_S)
+        assert process.returncode == code, (output + errors).decode(errors="replace")
+        return output.decode(), errors.decode()
+
+    def ask(self, *words: object, **options: Any) -> dict[str, Any]:
+        """Return the JSON answer of a ``pledger`` command."""
+        value: dict[str, Any] = json.loads(self.run("pledger", *words, "--json", **options)[0])
+        return value
+
+
+@contextlib.contextmanager
+def windows_in(folder: Path) -> Iterator[Windows]:
+    """Yield a new computer with pledger. Afterwards end all its processes, and delete its gigabyte of
+    files."""
+    if not all(map(shutil.which, PROGRAMS)):
+        pytest.skip("needs micromamba, and Wine (Debian: apt install wine wine64 binutils-mingw-w64-x86-64)")
+    windows = Windows(folder)
+    (folder / "wine").mkdir()
+    (folder / "locales").mkdir()
+    for name in (
+        WESTERN,
+        RUSSIAN,
+    ):  # Debian installs only this locale, and only its name and its UTF-8 matter
+        (folder / "locales" / name).symlink_to("/usr/lib/locale/C.utf8")
+    # The server outlives its last program by this time, and not for ever, even if the tests are killed.
+    assert windows.control("wineserver", f"--persistent={DEADLINE_S}") == 0
+    try:
+        with ThreadPoolExecutor() as pool:
+            downloaded = pool.submit(_download_pledger, folder)
+            _install_windows(windows, folder)
+            packages = downloaded.result()
+        windows.run(folder / "python/python.exe", "-m", "venv", "--without-pip", "venv")
+        packages.replace(windows.profile / "venv/Lib/site-packages")
+        windows.run("python", "-c", LAUNCHERS)
+        yield windows
+    finally:
+        windows.control("wineserver", "--kill")
+        windows.control("wineserver", "--wait")
+        shutil.rmtree(folder)
+
+
+def _install_windows(windows: Windows, folder: Path) -> None:
+    """Install Windows 10, and Python in ``folder/python``."""
+    assert windows.control("wine", "wineboot", "--init") == 0
+    assert windows.control("wine", "winecfg", "-v", "win10") == 0
+    # Wine 8 lacks this library, from which ``cryptography`` takes random bytes.
+    (folder / "random.def").write_text("EXPORTS\nProcessPrng = advapi32.SystemFunction036\n")
+    library = "wine/drive_c/windows/system32/bcryptprimitives.dll"
+    run("x86_64-w64-mingw32-ld", "--shared", "--entry=0", "random.def", "-o", library, cwd=folder)
+    create = ("micromamba", "create", "--quiet", "--yes", "--platform", "win-64", "--channel", "conda-forge")
+    run(*create, "--prefix", folder / "python", f"python={PYTHON}", cwd=folder)
+
+
+def _download_pledger(folder: Path) -> Path:
+    """Return a folder with the wheel's files, and with its libraries for Windows."""
+    install = (sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", "packages")
+    for_windows = ("--platform", "win_amd64", "--python-version", PYTHON, "--only-binary", ":all:")
+    # pip on Linux leaves out what a library needs only on Windows: colorama.
+    run(*install, *for_windows, build(folder), "colorama", "distlib", cwd=folder)
+    return folder / "packages"
