@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -15,6 +16,7 @@ import pytest
 from pledger.i18n import Language
 from tests.docs.newcomer import NAMES, Newcomer
 from tests.support.agencies import REPOSITORY
+from tests.support.distribution import build, run
 from tests.support.terminal import Terminal, terminal
 
 README = (REPOSITORY / "README.md").read_text("utf-8")
@@ -67,6 +69,25 @@ def test_a_newcomer_gets_from_nothing_to_a_verified_entry(
         assert "Maths" in person.follow(shell, "pledger portfolio p1")
         if goes_on:
             go_on(person, shell, tmp_path / "home")
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_all_commands_run_from_the_wheel_that_pipx_has_installed(tmp_path: Path) -> None:
+    """The shell knows no checkout and no environment of ours."""
+    if shutil.which("pipx") is None:
+        pytest.skip("needs pipx (Debian: apt install pipx)")
+    home = tmp_path / "home"
+    person, wheel = Newcomer(home, "en"), build(tmp_path)
+    with terminal(tmp_path, "en", person.answers, person.secrets) as shell:
+        run("env", f"PIPX_HOME={home}/pipx", f"PIPX_BIN_DIR={home}/bin", "pipx", "install", wheel, cwd=home)
+        shell.type("unset PYTHONPATH PYTHONUTF8; PATH=~/bin:/usr/bin:/bin")
+        shell.type("alias python=~/pipx/venvs/portfolio-ledger/bin/python")
+        assert str(home / "bin/pledger") in person.follow(shell, "command -v pledger")
+        screens = [person.follow(shell, line) for line in FIVE.splitlines()]
+        assert VERIFIED["en"] in screens[-1]
+        go_on(person, shell, home)
+    run("env", "--ignore-environment", f"HOME={home}", home / "bin/pledger", "demo", cwd=home)
 
 
 def go_on(person: Newcomer, shell: Terminal, home: Path) -> None:
