@@ -111,7 +111,7 @@ class TimeLimits:
             raise OverLimit(pause_s)
 
     def charge(self, address: str, key: bytes | None, used_s: float, now: float) -> None:
-        """Charge the seconds that a request took to its network, and to its key if the node knows the key."""
+        """Charge a request's seconds to the sender's network, and to ``key`` if given."""
         self._addresses.charge(address, used_s, now)
         if key is not None:
             self._keys.charge(key, used_s, now)

@@ -60,7 +60,7 @@ def find_request(config: Config, url: str, code: str, today: datetime.date, *, i
     node.
 
     Other nodes are not asked if the request is known to be of staff. Raises `Usage` if no node has the
-    request, and `VerificationError` if it has expired or is for another ledger.
+    request, and `VerificationError` if the request has expired or is for another ledger.
     """
     with HttpClient(url) as client:
         request = client.run(fetch_join_request(code))
@@ -77,7 +77,7 @@ def find_request(config: Config, url: str, code: str, today: datetime.date, *, i
 
 
 def own_authority(config: Config, url: str, progress: Progress) -> Authority:
-    """Return the keys in the agency's log: from its database, or from its node if the registrar works
+    """Return the keys in the agency's log: from the database, or from the node if the registrar works
     elsewhere."""
     if not is_begun(config.log_database):
         return authority_at(url, open_agency(config.directory).target, progress)
@@ -149,7 +149,7 @@ def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> Admission
 
 
 def look_at_votes(config: Config, draft: Roster) -> AdmissionPlan:
-    """Return the votes for a draft that this agency and the other nodes have; raise unless it is the next."""
+    """Collect the votes for a draft from all nodes; raise unless the draft is the next roster version."""
     rosters = load_rosters(config)[0]
     check_usable(draft)
     check_successor(rosters, draft)
@@ -201,7 +201,7 @@ def open_networks(config: Config, networks: Sequence[Network]) -> None:
 
 
 def _own_entry(config: Config, newest: Roster) -> PublicFile:
-    """Return the agency as the roster has it, but at its present address: a ledger often begins on loopback.
+    """Return the agency's roster entry with the present address: a ledger often begins on loopback.
 
     Only an agency that is alone can add this to a draft, because all voters must arrive at the same draft.
     """

@@ -41,7 +41,7 @@ _LATIN = dict(enumerate(_LETTERS.split(","), 0x430))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PublicFile:
-    """The content of an ``agency.json``: what a roster needs to know of an agency. It has no secrets."""
+    """The content of an ``agency.json``: the public data that a roster needs about an agency."""
 
     ledger: str
     agency: str
@@ -64,7 +64,7 @@ class AgencyPlan:
     root_key_file: Path
 
     def public_file(self, root_key: bytes) -> PublicFile:
-        """Return what a roster needs to know of the agency, given its public root key."""
+        """Return the agency's public data for a roster, with the given public root key."""
         return PublicFile(
             ledger=self.ledger, agency=self.agency, title=self.title, url=self.url, root_key=root_key
         )

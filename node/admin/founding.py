@@ -93,7 +93,7 @@ def found_ledger(
 def open_first_workspace(
     config: Config, clerk: FirstClerk, passphrase: str, node_passphrase: str, now: datetime.datetime
 ) -> WorkspaceFolder:
-    """Make the founder's workspace, unless an earlier attempt has made it, and have its key granted.
+    """Create the founder's workspace, or reuse that of an earlier attempt, and have its key granted.
 
     Raises `Usage` if the folder has the workspace of another ledger or school.
     """

@@ -76,7 +76,7 @@ server {{
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A change of the system: what it does, and the function that does it."""
+    """A change to the system: a description for the operator, and the function that applies the change."""
 
     text: str
     apply: Callable[[], None]
@@ -101,7 +101,7 @@ class ServerPlan:
 
     @property
     def passphrase_file(self) -> Path:
-        """The file with the node's passphrase. Only root reads it, and systemd hands it to the node."""
+        """The file with the node's passphrase. Only root can read it; systemd passes a copy to the node."""
         return stored_passphrase_path(self.directory)
 
 
@@ -212,7 +212,7 @@ def _user_steps(server: ServerPlan) -> Iterator[Step]:
 
 
 def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
-    """Return the numbers of the service's user and its group; None if there is no such user."""
+    """Return the uid and gid of the service's user, or None if the user does not exist."""
     path = server.root / "etc/passwd"
     with disk_errors(path):
         lines = path.read_text("utf-8").splitlines() if path.exists() else []
@@ -260,7 +260,7 @@ def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> 
 
 
 def _run(*command: str) -> None:
-    """Run a program of the system; raise `StoreError` with its message if it fails."""
+    """Run a system command; raise `StoreError` with the command's stderr on failure."""
     with disk_errors(Path(command[0])):
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:

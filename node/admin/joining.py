@@ -1,6 +1,6 @@
-"""Brings a new agency into a ledger: makes its keys, asks to be admitted, and opens its log afterwards.
+"""Brings a new agency into a ledger: creates the keys, asks for admission, and then opens the log.
 
-Every step can be repeated. Until `open_log` the directory has no roster, and its node cannot start. An
+Every step can be repeated. Until `open_log` the directory has no roster, and the node cannot start. An
 outsider who is to hold the recovery key asks in the same way.
 """
 
@@ -91,9 +91,10 @@ def node_urls(ledger: InvitedLedger) -> list[str]:
 
 
 def begin_agency(plan: AgencyPlan, ledger: InvitedLedger, chosen: ChosenPassphrases) -> RootKey:
-    """Make the keys of an agency that wants to join, and return its root key.
+    """Make the keys of an agency that wants to join, and return the root key.
 
-    Raises `Usage` if the agency's id or title is taken, or if the other nodes could not reach its address.
+    Raises `Usage` if the agency's id or title is taken, or if the other nodes could not reach the agency's
+    address.
     """
     if plan.agency in members_of(ledger.rosters):
         raise Usage("the ledger has an agency {agency} already: choose another id with --agency", plan.agency)
@@ -141,7 +142,7 @@ def offer_recovery_key(ledger: InvitedLedger, key: SigningKey, today: datetime.d
 
 
 def is_admitted(config: Config, ledger: InvitedLedger) -> bool:
-    """Return whether the newest roster names the agency; raise `Conflict` if it never can.
+    """Return whether the newest roster names the agency; raise `Conflict` if no roster ever can.
 
     No version may have had the id with another key, whose holder could have written a log in the agency's
     name.

@@ -15,7 +15,7 @@ starting or hangs."""
 
 
 def command_url(config: Config) -> str:
-    """Return the address on which the node listens if it answers there, and else its public address.
+    """Return the node's local address if the node answers there, and else the public address.
 
     A server behind NAT often cannot reach its own public address. The public address is for a command in
     another container, and for a machine that stands by.

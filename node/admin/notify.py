@@ -27,10 +27,11 @@ _ERROR_CHARS_MAX = 300
 def notify(
     directory: Path, findings: Sequence[HealthFinding], text: str, reminders: Sequence[str] = ()
 ) -> bool:
-    """Send ``text`` to the program, unless it knows these findings and reminders; return whether it was sent.
+    """Send ``text`` to the notifier if the findings or reminders changed; return whether it was sent.
 
-    A new program is always told, so that the operator sees it work. If the settings are damaged, the program
-    from the last time is told. Raise `StoreError` if the program fails; the next call tries again.
+    A newly configured program is always called, so that the operator sees it work. If the settings are
+    damaged, the previous program is called. Raise `StoreError` if the program fails; the next call tries
+    again.
     """
     last = read_note(directory / NOTIFIED_FILE, NotifiedNote)
     command = [] if last is None else last.command

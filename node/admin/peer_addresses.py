@@ -19,7 +19,7 @@ from pledger.client.networks import is_allowed
 def peer_addresses(config: Config) -> dict[str, list[str]]:
     """Return the addresses of the other agencies: from the settings, their stored cards, and the roster.
 
-    Other agencies choose these addresses, so ask them only by `peer_client`.
+    The addresses are untrusted, so connect only through `peer_client`.
     """
     roster = load_rosters(config)[0][-1]
     signed = {agency: [url] for agency, url in roster.urls.items()}
@@ -52,7 +52,7 @@ def addresses_to_keep(
 ) -> dict[str, list[str]]:
     """Return the addresses on other agencies' cards that a rebuilt configuration may have under ``[peers]``.
 
-    A node calls those addresses wherever they lead. So only these are kept: ``named_url``, which the operator
+    A node calls configured peers without any check. So the result has only ``named_url``, which the operator
     has typed, and IP addresses that are public or in the network of either URL. Host names can change their
     meaning, and the node finds them in roster and cards.
     """

@@ -43,7 +43,7 @@ class RenewalPlan:
 
 
 def read_scopes(agency: AgencyDirectory, registrar: SigningKey, passphrase: str) -> dict[bytes, Scope]:
-    """Return the content of grants by its hash.
+    """Return the scopes of grants, keyed by commitment.
 
     The grants of other registrars are among them if ``passphrase`` also opens the node's keys.
     """
@@ -79,7 +79,7 @@ def known_grants(authority: Authority, scopes: Mapping[bytes, Scope]) -> list[St
 
 
 def unread_keys(authority: Authority, scopes: Mapping[bytes, Scope], today: date, until: date) -> list[bytes]:
-    """Return the keys whose last grant would be renewed, if its content were known."""
+    """Return the keys that are due for renewal, but whose last grant has an unknown scope."""
     days = range(day_number(today) - LATE_DAYS, day_number(until))
     return [
         key

@@ -1,6 +1,6 @@
 """Drafts rosters. The first roster founds a ledger.
 
-Each later version changes which agencies take part, or what may be recorded. A draft is public, and changes
+Each later version changes which agencies take part, or the record schema. A draft is public, and changes
 nothing until enough agencies have signed it (``node.admin.roster_votes``).
 """
 
@@ -149,9 +149,10 @@ def next_roster(
 
 
 def check_recovery_handover(earlier: Sequence[Roster], roster: Roster) -> None:
-    """Raise `Usage` if a roster of two agencies has a recovery key from a time when one agency was alone.
+    """Raise `Usage` if a roster of two agencies has a recovery key from a version with a single agency.
 
-    An agency that is alone may hold the recovery key. With that key it could remove the second agency.
+    An agency that is alone may hold the recovery key. With that key the agency could remove the second
+    agency.
     """
     held = {version.recovery_key for version in earlier if len(version.agencies) == 1}
     if len(roster.agencies) > 1 and roster.recovery_key in held:
@@ -211,7 +212,7 @@ def read_record_schema(source: str) -> dict[str, Any]:
 
 
 def _check_titles_kept(before: Roster, changes: DraftChanges, ended: Sequence[str]) -> None:
-    """Raise `Usage` if an agency gets a new title with its new root key.
+    """Raise `Usage` if an agency gets a new title together with a new root key.
 
     A new title needs the full quorum, which the agency that has lost its key cannot help to reach.
     """

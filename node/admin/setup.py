@@ -66,7 +66,7 @@ class ChosenPassphrases:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewKeys:
-    """What the first steps of a new agency need of its keys."""
+    """The keys and the passphrase that the setup of a new agency needs."""
 
     root: RootKey
     recovery_key: bytes | None
@@ -82,7 +82,7 @@ def read_unfinished(directory: Path) -> Unfinished | None:
 
 
 def is_begun(directory: Path) -> bool:
-    """Return whether a directory has an agency, whose keys stay whatever happens next."""
+    """Return whether a directory already holds an agency. If so, the keys there are never replaced."""
     return (directory / FILE_NAME).exists()
 
 
@@ -157,7 +157,7 @@ def new_passphrase() -> str:
 
 
 def _stored_passphrase(directory: Path) -> str | None:
-    """Return the node's stored passphrase, or None; raise `Usage` or `Malformed` if it is unfit for new keys.
+    """Return the node's stored passphrase, or None; raise `Usage` or `Malformed` if unfit for new keys.
 
     A stored passphrase is never replaced, because backups of an earlier directory may need it. In a shared
     folder, another user may have put the file there.

@@ -1,7 +1,7 @@
 """Describes a route of the node, and makes the OpenAPI document of the route tables.
 
-A route table holds an `Operation` where other servers hold a path. Requests are matched against this
-description, so a route cannot exist without it, and the described path is the one that the node serves.
+A route table holds an `Operation` in place of a plain path. Requests are matched against this
+description, so a route cannot be undocumented, and the described path is always the served path.
 """
 
 from __future__ import annotations
@@ -79,10 +79,10 @@ class Parameter:
 
 @dataclass(frozen=True, eq=False)
 class Operation:
-    """A method and a path, with what the route takes and answers.
+    """A method and a path, with the route's parameters, body and responses.
 
     ``path`` has ``{name}`` for each parameter. The problems that every route can answer are added to
-    ``answers``; ``problems`` names further ones by their status.
+    ``answers``; ``problems`` names further problems by status code.
     """
 
     path: str
@@ -109,7 +109,7 @@ class Operation:
 
 
 def openapi_document(operations: Iterable[Operation]) -> dict[str, Any]:
-    """Return the OpenAPI 3.1 document of these routes. Its paths are relative to the node's address."""
+    """Return the OpenAPI 3.1 document of ``operations``. Paths are relative to the node's address."""
     paths: dict[str, dict[str, Any]] = {}
     for operation in sorted(operations, key=lambda operation: operation.path):
         paths.setdefault(operation.path, {})[operation.method.lower()] = _operation_value(operation)

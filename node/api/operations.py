@@ -1,4 +1,4 @@
-"""Says what each route of the node takes and answers. The route tables are keyed by these descriptions."""
+"""Describes the request and the responses of each route. The route tables are keyed by the descriptions."""
 
 from __future__ import annotations
 

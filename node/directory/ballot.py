@@ -1,8 +1,7 @@
 """Keeps the draft of the next roster for which an agency has voted, with the votes that are known.
 
-The operator's commands write ``votes/draft.json`` and ``votes/draft.note``. The node only reads them: it
-shows the votes to other nodes, and collects theirs (`node.gossip.votes`). An agency has one such draft at a
-time.
+The operator's commands write ``votes/draft.json`` and ``votes/draft.note``. The node only reads the files,
+and exchanges votes with other nodes (`node.gossip.votes`). An agency votes for a single draft at a time.
 """
 
 from __future__ import annotations

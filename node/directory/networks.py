@@ -33,6 +33,6 @@ def closed_network(url: str, own_url: str, networks: Sequence[Network]) -> Netwo
 
 
 def closed_peers(config: Config, roster: Roster) -> dict[str, str]:
-    """Return the other agencies of a roster that the node may not connect to, each with its address."""
+    """Return the address of each peer in a roster that the node may not connect to, by agency."""
     urls = {name: url for name, url in roster.urls.items() if name not in (config.agency, *config.peers)}
     return {name: url for name, url in urls.items() if closed_network(url, config.url, config.networks)}

@@ -116,7 +116,7 @@ class NodeClock(Clocks):
     """This node's clock. Each reading tells the gate whether the other clocks confirm the time."""
 
     def __init__(self, rosters: Rosters, own: OwnLog, env: Environment) -> None:
-        """Read the time from ``env``, and compare it with the other agencies and with the own log."""
+        """Check the clock of ``env`` against the other agencies' clocks and the own log."""
         super().__init__(env.elapsed_s)
         self._rosters = rosters
         self._own = own
@@ -137,7 +137,7 @@ class NodeClock(Clocks):
         return self.now_ms() // HOUR_MS
 
     def is_right(self, now_ms: int) -> bool:
-        """Return whether the time ``now_ms`` is confirmed, and the other clocks do not contradict it."""
+        """Return whether the time ``now_ms`` is confirmed and agrees with the peers' clocks."""
         fault = self.reason_to_wait(now_ms, self._rosters[-1].agencies, self._own.sequencer.state.hour)
         return fault is None and self.trusted_ms(now_ms) == now_ms
 

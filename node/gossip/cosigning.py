@@ -202,8 +202,9 @@ class CosignatureCollector:
         return self._pending_checkpoint
 
     def body(self, pending: PendingCheckpoint, old: int) -> bytes:
-        """Build the request that asks a witness to cosign ``pending``, with a consistency proof from the log
-        size ``old`` that the witness cosigned last.
+        """Build the request that asks a witness to cosign ``pending``.
+
+        The consistency proof starts at ``old``, the log size that the witness cosigned last.
 
         The request contains all cosignatures so far. A witness with a new key needs them, because it may
         cosign only after enough other witnesses.

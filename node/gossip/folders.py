@@ -1,6 +1,6 @@
 """Fetches logs from folders. In ``node.toml``, `[peers]` may name a folder instead of an address.
 
-`pledger export` writes such a folder, on a USB stick or on a disk that agencies share. The files are fetched
+`pledger export` writes the folder, on a USB stick or on a disk that agencies share. The files are fetched
 and checked by the same code as the answers of a node. Then this node cosigns the other agencies' logs, and
 stores the cosignatures for its own log. So logs are certified even if their nodes have no connection.
 """
@@ -128,7 +128,7 @@ class FolderPulls:
             _log_fault(str(self._replicas.own_origin), str(error))
 
     def _pulled_replicas(self) -> list[Replica]:
-        """Return the copies of the other agencies' logs, and of the own log while it is being restored."""
+        """Return the replicas of the other agencies' logs and, during a restore, of the own log."""
         return [
             replica
             for origin in self._replicas.logs()

@@ -82,9 +82,9 @@ class ForkPulls:
 
     async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
         """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
-        ``origin``; return whether any of these was new.
+        ``origin``; return whether anything was new.
 
-        Without ``names``, ask the node for its branch names, and also store the cosignatures of the
+        Without ``names``, ask the node for the branch names, and also store the cosignatures of the
         checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
         checkpoint.
         """
@@ -193,7 +193,7 @@ class ForkPulls:
 
 
 def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
-    """Fetch another node's fork evidence about a log, or its checkpoints whose leaves are unknown."""
+    """Fetch another node's fork evidence about a log, or the unexplained checkpoints (leaves unknown)."""
     pieces: list[bytes] = []
     for number in range(PIECES_MAX):
         path = format_tree_path(LogPath(origin.agency, origin.era, "", piece_file(kind, number)))

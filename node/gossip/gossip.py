@@ -1,13 +1,13 @@
 """Spreads logs and roster versions: this node watches the heads of some other nodes, and pulls their news.
 
-Up to three agencies are watched by long poll. One is the next agency in the roster, so that every agency is
-watched by somebody. The others are random, and change every few minutes. If an agency is ahead of this node,
-the log is pulled from that agency (`node.gossip.log_pulls`). Every agency is also asked for its own log
-now and then. So a node learns the truth within minutes, even if all watched agencies lie. Heads only start
-pulls, and everything that is pulled is checked. Agencies that fail or lie are asked less often.
+Up to three agencies are watched by long poll. The first is the next agency in the roster, so that every
+agency is watched by somebody. The rest are random, and change every few minutes. If an agency is ahead of
+this node, the log is pulled from that agency (`node.gossip.log_pulls`). Every agency is also asked for its
+own log now and then. So a node learns the truth within minutes, even if all watched agencies lie. Heads only
+start pulls, and everything that is pulled is checked. Agencies that fail or lie are asked less often.
 
 The node also looks at the heads of its own log. If another node has a checkpoint that this node does not
-know, this node was restored or copied. Then it stops sequencing.
+know, this node was restored or copied. Then the node stops sequencing.
 """
 
 from __future__ import annotations
@@ -127,10 +127,10 @@ class Gossip:
         return self._env.random.choice(free) if free else chosen
 
     def _choose_neighbour(self, chosen: str | None) -> str | None:
-        """Return the next agency after this one in the roster that can be polled now, wrapping around.
+        """Return the next agency after the own agency in the roster that can be polled now, wrapping around.
 
-        If 89 nodes watched only random agencies, about four agencies would be watched by nobody. Other nodes
-        would hear minutes later what was certified there.
+        If 89 nodes watched only random agencies, about four agencies would be watched by nobody. Their
+        certified checkpoints would spread only minutes later.
         """
         names = list(self._rosters[-1].agencies)
         position = names.index(self._config.agency) if self._config.agency in names else 0

@@ -12,7 +12,7 @@ from pledger.protocol.heads import HeadListHistory, HeadRow
 
 
 class Heads:
-    """The list of sizes and roots by which nodes find out what the other lacks."""
+    """The list of sizes and roots that nodes compare to find missing leaves."""
 
     def __init__(
         self, rosters: Rosters, stores: Stores, replicas: Replicas, cosigned: Callable[[], Mapping[str, int]]

@@ -1,4 +1,4 @@
-"""Pulls a log from another node: its new leaves, its cosignatures and its forks.
+"""Pulls a log from another node: new leaves, cosignatures and forks.
 
 `node.gossip.pull_schedule` decides when, and from which node. `node.replicas.replicas` checks everything.
 """
@@ -191,10 +191,10 @@ class LogPulls:
     async def _pull_parts(
         self, agency: str, state: ChainState, pulled: PulledLeaves, bundles_max: int, begun: Replica | None
     ) -> int:
-        """Store a fetched part of a log, and the parts after it; return the number of new leaves.
+        """Store a fetched part of a log, and the following parts; return the number of new leaves.
 
-        While a part is stored, the next part is fetched and its signatures are checked. Otherwise all cores
-        but one would wait for the store.
+        While a part is stored, the next part is fetched and verified. Otherwise the remaining cores would
+        wait for the store.
         """
         origin, end, new = state.origin, loop_time() + PARTS_S, 0
 
@@ -244,7 +244,7 @@ class LogPulls:
     async def _check_own_fork(self, agency: str, origin: Origin) -> int:
         """Check another node's copy of this node's own log for a fork; return the result of `_check_fork`.
 
-        A copy cannot have new leaves of this log, because only this node extends it. Returns -1 for other
+        A copy cannot have new leaves of this log, because only this node appends. Returns -1 for other
         agencies' logs.
         """
         if origin != self._replicas.own_origin:
@@ -254,7 +254,7 @@ class LogPulls:
     def _has_leaves(self, origin: Origin) -> bool:
         """Return whether a log is the own log or has stored leaves here, so that its forks can be checked.
 
-        Without any leaves of the log it cannot, and attackers could show thousands of invented forks.
+        Without leaves no fork can be verified, and attackers could show thousands of invented forks.
         """
         replica = self._replicas.replica_of(origin)
         return origin == self._replicas.own_origin or (replica is not None and replica.state.size > 0)

@@ -42,7 +42,7 @@ _OTHER_HISTORY = (409, 422)
 
 @dataclass(slots=True)
 class _Witness:
-    """What an outside witness has answered about the current era."""
+    """The state of an outside witness in the current era, as known from the witness's answers."""
 
     old: int = 0
     """The size that the witness has cosigned last, as far as it has said."""

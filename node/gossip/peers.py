@@ -34,7 +34,7 @@ class Peers:
         self.asked_since_ms = now_ms
 
     def note_error(self, agency: str, error: LedgerError) -> None:
-        """Store why an agency did not say what it holds of this log."""
+        """Store why an agency failed to report its copy of this log."""
         self.peer_errors = {**self.peer_errors, agency: str(error)}
 
     def note_wrong_servers(self, agency: str, others: Mapping[str, str]) -> None:
@@ -54,9 +54,10 @@ class Peers:
         return tuple(dict.fromkeys((self._config.url, *(card.urls if card else ()))))
 
     def addresses(self, agency: str) -> tuple[str, ...]:
-        """Return the addresses of an agency's node: from the configuration, its newest card, and the roster.
+        """Return the addresses of an agency's node: from the configuration, the newest card, and the roster.
 
-        The roster's address stays as the last resort. While a long log is copied, its card may be an old one.
+        The roster's address stays as the last resort. While a long log is copied, the stored card may be
+        outdated.
         """
         replica = self._replicas.newest_replica(agency)
         card = replica.state.authority.card if replica else None

@@ -268,7 +268,7 @@ class Pulls:
                 self._pairs.fail(pair, loop_time())
 
     def _end(self, pair: PeerAndLog, task: asyncio.Task[None]) -> None:
-        """Remove a finished pull. Keep its exception, if there is one, for `run`."""
+        """Remove a finished pull. Keep the first exception of any pull for `run`."""
         self._running.pop(pair, None)
         self._defect = self._defect or (None if task.cancelled() else task.exception())
         self._stirred.set()

@@ -1,4 +1,4 @@
-"""Asks the other agencies, after a start, what they hold of this node's log.
+"""Asks the other agencies, after a start, for their copies of this node's log.
 
 The log may have continued on another machine. The answers go to the gate (`node.own_log.gate`), which lets
 the node write once enough of them agree with the database.
@@ -31,7 +31,7 @@ answers must not delay the start."""
 
 
 class StartupCheck:
-    """Compares the own log with the other agencies' replicas, and opens the log if it is new."""
+    """Compares the own log with the other agencies' replicas, and opens a new log."""
 
     def __init__(
         self,
@@ -58,7 +58,7 @@ class StartupCheck:
         self._env = env
 
     async def run_once(self) -> None:
-        """Ask the other agencies at the start for their copies of this log; begin the log if it is new."""
+        """Ask the other agencies at the start for their copies of this log; then open a new log."""
         self._peers.note_start(self._env.now_ms())
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RESUME_MAX_S):

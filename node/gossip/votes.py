@@ -1,7 +1,7 @@
-"""Collects the votes for the next roster from other nodes, and takes up what the operator has put on disk.
+"""Collects the votes for the next roster from other nodes, and loads the operator's changes from disk.
 
-A node asks only while its own agency has voted for a draft, and only for that draft. So no other node and no
-stranger can make it store or complete anything else. The finished version spreads like every roster.
+A node asks only while its own agency has voted for a draft, and only for that draft. So nobody can make the
+node store or complete anything else. The finished version spreads like every roster.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ class VoteCollector:
             self._ask_at = 0.0
 
     async def _collect(self, ballot: Ballot) -> None:
-        """Ask all other nodes for their votes, and install the draft if it has enough."""
+        """Ask all other nodes for their votes, and install the draft once it is carried."""
         for raw in filter(None, await asyncio.gather(*map(self._ask, self._rosters.others))):
             ballot = await self._env.run_in_thread(ballot.with_votes, raw)
         self._ballot = ballot

@@ -1,8 +1,8 @@
 """Finds the secret key that belongs to the agency's present card. Only the log decides which card that is.
 
 A key file names each secret after its use, such as ``witness``. After a change of keys the file also has
-``witness.3``, with the number of the card that introduces the key. A new secret is in the file before its
-card is signed, and an old secret stays in the file after that. So a node has the right secret, whether its
+``witness.3``, with the number of the card that introduces the key. A new secret is in the file before the new
+card is signed, and an old secret stays in the file after that. So a node has the right secret, whether the
 log ends before or after the new card. Sealing and system secrets stay for ever, because data that was sealed
 to them must still be decrypted.
 """
@@ -36,7 +36,7 @@ class Keyring:
         return SigningKey(self._seeds[use, public_key])
 
     def signer_under(self, card: Card | None, use: str) -> SigningKey:
-        """Return the signing key for ``use`` (such as "witness") whose public key the agency's card lists.
+        """Return the signing key that the agency's card names for ``use``, e.g. "witness".
 
         Without a card, return the first key for this use.
         """
@@ -50,7 +50,7 @@ class Keyring:
         return tuple(seed for _, seed in sorted(seeds, key=lambda pair: pair[0] != newest))
 
     def missing_keys(self, card: Card) -> list[str]:
-        """Return the uses (such as "log") of the keys on an agency's card whose secrets this node lacks."""
+        """Return the uses (e.g. "log") of the card's keys for which this node has no secret."""
         return [use for use, public in needed_keys(card) if not self.holds(use, public)]
 
     def check_in_force(self, card: Card) -> None:
@@ -83,9 +83,7 @@ class Keyring:
 
 
 def needed_keys(card: Card) -> Iterable[tuple[str, bytes]]:
-    """List the public keys on an agency's card whose secrets the node must have, each with its use, such as
-    "log".
-    """
+    """List the card's (use, public key) pairs for which the node must have the secret."""
     return (
         ("log", card.log_key),
         ("witness", card.witness_key),

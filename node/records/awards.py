@@ -125,7 +125,7 @@ class Awards:
     def revoke_outdated(self, hour: int) -> None:
         """Revoke the signed awards whose records were corrected, withdrawn or erased.
 
-        Each award has an hour of the day at which it is checked. A call also checks the awards of the hours
+        Each award is checked at a fixed hour of the day. A call also checks the awards of the hours
         that were missed, and the first call after a start checks all: many nodes are off at night.
         """
         database = self.access.database

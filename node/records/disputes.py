@@ -21,7 +21,7 @@ PUPILS_MAX = 65_536
 
 
 class Dispute(NamedTuple):
-    """A live record and the open objection to it, or to an earlier version of it."""
+    """A live record and the open objection to this version or an earlier version."""
 
     record: Record
     objection: Record

@@ -1,8 +1,8 @@
-"""Keeps the reason for each erasure, and proves it to the school's staff (`ledger.records.erasure`).
+"""Keeps the reason for each erasure, and proves the reason to the school's staff (`ledger.records.erasure`).
 
 The family's keys and requests change after an erasure, so the node notes which of them counted at that time.
 The note names no destroyed record. Staff get a proof only for a finished erasure at their own school, and
-only if they may read one of the destroyed kinds. The family sees who has fetched its requests.
+only if they may read any of the destroyed kinds. The family sees who has fetched the family's requests.
 """
 
 from __future__ import annotations

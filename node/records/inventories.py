@@ -119,7 +119,10 @@ class Inventories:
     def _rows(
         self, logged: list[tuple[Record, bytes]], is_shown: Callable[[Record], bool]
     ) -> Iterator[list[bytes | str]]:
-        """Yield each record with its proof, or only its hash. The records of an entry follow each other."""
+        """Yield each record with a proof, or only the hash if hidden.
+
+        The records of an entry are adjacent.
+        """
         for entry_id, pairs in groupby(logged, itemgetter(1)):
             receipt, hashes = self._access.sequencer.receipt(entry_id), self._hashes(entry_id)
             for record, _ in pairs:

@@ -1,8 +1,8 @@
-"""Tells a workspace which of its entries have lost records since its last question for news.
+"""Tells a workspace which of its entries have lost records since the last news request.
 
 A cursor names a position in the erasure journal (`node.store.erasures`). The position is encrypted, because
 it would show how much other schools erase. A cursor holds only for the same journal, the same rights and the
-same day. After that the workspace asks about all its entries once, so whatever else has changed at the node
+same day. After that the workspace asks about all entries once, so any other change at the node
 is known by the next day.
 """
 

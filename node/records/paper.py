@@ -140,7 +140,10 @@ class PaperRequests:
     def _record_of(
         self, act: RequestedRecord, first: Envelope, second: Envelope | None, portfolio: Portfolio
     ) -> Record:
-        """Build the record of a request. It gets the same hash each time, unless its data key was lost."""
+        """Build the record of a request.
+
+        The hash is the same each time, unless the record's data key was lost.
+        """
         last, bodies = second or first, self.access.bodies
         build = partial(
             record_of,
@@ -297,8 +300,8 @@ class PaperRequests:
 def _salts_of(request: Envelope) -> Random:
     """Return a source of the salts for a request's record. They are as secret as the request's nonce.
 
-    With these salts a request that is sent again after a loss gives the same record hash. So a later form
-    that takes the record back by its hash still finds the record.
+    So a request that is sent again after a loss gives the same record hash. A later form that takes the
+    record back by hash then still finds the record.
     """
     numbers = count()
     return lambda size: sha256(_SALT_DOMAIN + request.raw + bytes([next(numbers)])).digest()[:size]

@@ -35,9 +35,10 @@ class Retention:
     access: RecordAccess
 
     def note_rosters(self, day: int) -> None:
-        """Store that the node has seen its roster versions by ``day``, which another clock has confirmed.
+        """Record ``day``, confirmed by another clock, as the day by which the roster versions were seen.
 
-        An estimate will not do: after a long stop it is weeks behind, and the delay would be over at once.
+        An estimate will not do: after a long stop the estimate is weeks behind, and the delay would be over
+        at once.
         """
         self.access.bodies.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
 
@@ -102,10 +103,10 @@ class Retention:
 
 
 def _search_names(record_schemas: Iterable[RecordSchema]) -> dict[int, str]:
-    """Return a name for the search of each number of months for which these schemas keep some records.
+    """Return a name for the search of each number of months for which a schema keeps some records.
 
     The name changes with the retention of any kind that the search is for, so all records are checked again.
-    It is a hash, because the disk must not show which kinds are kept.
+    The name is a hash, because the disk must not show which kinds are kept.
     """
     terms = dict[str, set[bytes]]()
     kinds_by_months = dict[int, set[str]]()

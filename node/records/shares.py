@@ -124,7 +124,7 @@ def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
 def _shared_records(
     access: RecordAccess, portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
 ) -> tuple[Reader, list[Record]]:
-    """Return the first of ``readers`` to whom the consent shows any records, with these records.
+    """Return the first of ``readers`` who may see any records under the consent, and the records.
 
     If there are no records for any of them, return the first reader and an empty list.
     """
@@ -139,7 +139,7 @@ def _shared_records(
 def _askers(portfolio: Portfolio) -> defaultdict[tuple[str, str], dict[str, list[str]]]:
     """Return role and school of each member of staff who asked for records, by the member's key.
 
-    They are grouped by the basis of the access, such as a consent's hash in hex, and by its outcome.
+    They are grouped by the basis of the access, such as a consent's hash in hex, and by outcome.
     """
     askers = defaultdict[tuple[str, str], dict[str, list[str]]](dict)
     for look in (record.fields for record in portfolio_records(portfolio).live_of(ACCESS)):
@@ -148,7 +148,7 @@ def _askers(portfolio: Portfolio) -> defaultdict[tuple[str, str], dict[str, list
 
 
 def _ended_on(portfolio: Portfolio, consent: Record) -> str:
-    """Return the last day of a consent: its withdrawal, the end of its slip, or its planned end."""
+    """Return the last day of a consent: the earliest of withdrawal, end of the slip, and planned end."""
     held = portfolio_records(portfolio)
     days = held.withdrawn_on.get(consent.hash), slip_ended_on(consent, held), consent.fields["valid_until"]
     return min(str(day) for day in days if day)

@@ -1,6 +1,6 @@
 """Bounds the records that a slip can add to a portfolio, because each later request reads them all.
 
-Each slip has its own limits, so one parent cannot use up the other's. No limit refuses a no that does not
+Each slip has its own limits, so parents cannot use up each other's. No limit refuses a no that does not
 stand yet, or the undo of a yes: there can be only so many of them as there are records.
 
 ==========================================  ==========================================================

@@ -1,7 +1,8 @@
 """Shows staff a pupil's whole portfolio at their school, as far as their grants allow.
 
 The rights are those of a single `RecordAccess.read`, and the family learns of the reading in the same way.
-A family's slips and acts are left out: staff ask for them with ``family``, which hides who asked for what.
+A family's slips and acts are left out: staff ask for them with ``family``, which hides who made which
+request.
 """
 
 from __future__ import annotations

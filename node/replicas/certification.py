@@ -165,7 +165,7 @@ class Certification:
         self._certify(checkpoint, note, branch)
 
     def complete(self, note: Note) -> Note:
-        """Return a parsed checkpoint with its own signature lines and all stored cosignatures on it."""
+        """Return a parsed checkpoint with all stored cosignatures added to the note's signature lines."""
         checkpoint = parse_checkpoint(note.text)
         kept = map(parse_line, self._store.cosignatures(checkpoint.origin, checkpoint.size))
         return Note(text=note.text, lines=(*note.lines, *kept))

@@ -39,7 +39,7 @@ class PublishedFiles:
         *,
         first: str,
     ) -> None:
-        """Serve the logs in ``store``. ``rosters`` maps each version to its bytes and its signatures.
+        """Serve the logs in ``store``. ``rosters`` maps each version to (roster bytes, signatures).
 
         ``first`` is the name of this node's witness, whose cosignature is shown first.
         """
@@ -53,7 +53,7 @@ class PublishedFiles:
         """How often a new checkpoint was published."""
 
     def publish(self, origin: Origin) -> bool:
-        """Publish the newest checkpoint of a log; return whether it differs from the last one."""
+        """Publish the newest checkpoint of a log; return whether the published checkpoint changed."""
         note = self._store.newest_checkpoint(str(origin))
         shown = self._published.get(str(origin))
         if note is None or (shown is not None and shown[0] == note):
@@ -111,7 +111,7 @@ class PublishedFiles:
         return pieces[int(number)] if int(number) < len(pieces) else None
 
     def _branch_checkpoint(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:
-        """Return the newest checkpoint of a branch that is not the main one. All its leaves are shown."""
+        """Return the newest checkpoint of a side branch. All leaves of a side branch are served."""
         note = self._store.newest_checkpoint(str(origin), branch)
         return None if note is None else (note, parse_checkpoint(parse_note(note).text))
 

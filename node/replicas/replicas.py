@@ -27,7 +27,7 @@ from node.store.stores import Stores
 
 
 class Replicas:
-    """Takes in what other agencies show of any log. It tells the own log what concerns that log."""
+    """Stores the logs received from other agencies, and passes news about the own log to `OwnLog`."""
 
     def __init__(self, config: Config, rosters: Rosters, stores: Stores, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
@@ -172,10 +172,9 @@ class Replicas:
         return new
 
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
-        """Store the cosignatures on checkpoints of a stored log; return what its certification still lacks.
+        """Store the cosignatures on checkpoints of a stored log; return the transitions still missing.
 
-        Return the same as `Certification.missing_transitions`: the roster versions whose transition is
-        missing, or None.
+        The result is that of `Certification.missing_transitions`: a list of roster versions, or None.
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):

@@ -1,7 +1,7 @@
 """Lists the sorts of files in an agency's folder (`SORTS`), and finds the damaged files.
 
 Backup, restore, upgrade, the doctor and the tests' drill all go by this list. The drill fails if a folder has
-a file of no sort, so a new sort of file gets its check and its remedy here.
+a file of no sort, so a new sort of file needs a check and a remedy here.
 
 Each backup refreshes *the copy*: a folder on another disk with the key files and the other small files.
 """
@@ -84,7 +84,7 @@ class Remedy(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Sort:
-    """A sort of files, with its check and its remedy."""
+    """A sort of files, with a check and a remedy for damage."""
 
     pattern: str
     """Matches the names in the folder. ``data`` stands for the folder that the settings name."""
@@ -244,7 +244,7 @@ def is_needed(name: str) -> bool:
 
 
 def files_in(directory: Path, data: Path | None = None) -> dict[str, Path]:
-    """Return the files of all sorts in an agency's folder, with those in its folder ``data`` if given."""
+    """Return the files of all sorts in an agency's folder, including the ``data`` folder if given."""
     files = dict[str, Path]()
     for sort in SORTS:
         if not sort.pattern.startswith("data/"):
@@ -295,10 +295,10 @@ def damaged_files(files: Files, facts: Facts) -> Iterator[Damage]:
 
 
 def find_damage(directory: Path, files: Files, copy: Files, facts: Facts) -> list[Damage]:
-    """Return the damaged ``files`` and those that only the ``copy`` has, each with the copy that mends it.
+    """Return the damaged ``files`` and the files that only ``copy`` has, each with a good copy if any.
 
     A file that only fails together with another, as a roster with its signatures, is not named if it equals
-    its copy. An erasure journal may be older than the database, because the node completes it.
+    its copy. An erasure journal may be older than the database, because the node completes the journal.
     """
     expected = {*copy, *([ERASURES_FILE] if facts.erasures and facts.erasures.position else [])}
     gone = [name for name in sorted(expected - files.keys()) if not _sort(name).is_optional]
@@ -314,9 +314,9 @@ def find_damage(directory: Path, files: Files, copy: Files, facts: Facts) -> lis
 
 
 def set_aside(files: Files, directory: Path, lost_name: str) -> None:
-    """Move files into folders called ``lost_name``: those of ``data`` there, and the rest in ``directory``.
+    """Move files into folders called ``lost_name``: data files in ``data``, the rest in ``directory``.
 
-    No folder is renamed, and no file leaves its folder's disk, because each folder may be a mount point.
+    No folder is renamed, and no file moves to another disk, because each folder may be a mount point.
     """
     move_files(
         {

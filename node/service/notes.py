@@ -1,4 +1,4 @@
-"""Reads and writes the small files in which a node notes its last backup, its scrubbing and its last alarm.
+"""Reads and writes the small files in which a node notes the last backup, the scrubbing and the last alarm.
 
 A note is a line of JSON, and a line with the SHA-256 of the first line. No note has secrets of the node or
 personal data, and the node runs without any of them.

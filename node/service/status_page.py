@@ -1,6 +1,6 @@
 """Draws a node's public page: the agencies, who has cosigned whom, entries by month, and forks.
 
-The page uses only published logs, so it shows nothing that an auditor could not download.
+The page uses only published logs, which any auditor could download.
 """
 
 from __future__ import annotations
@@ -53,7 +53,10 @@ class Cosigned:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgencyRow:
-    """An agency's log as the page shows it. The counts include what repairs have kept of earlier eras."""
+    """An agency's log on the status page.
+
+    The counts include the entries that repairs have kept from earlier eras.
+    """
 
     entries: int
     uncertified: int

@@ -49,7 +49,7 @@ def damage_findings(directory: Path, config: Config | None) -> list[HealthFindin
 
 
 def _finding_of(damage: Damage) -> HealthFinding:
-    """Return the finding about a file, with the command that mends it or deletes it."""
+    """Return the finding about a file, with the command that restores or deletes the file."""
     if damage.copy is not None:
         owner = damage.path.parents[damage.name.count("/")].stat()
         mend = (

@@ -86,7 +86,7 @@ class EvidenceStore:
         return [bytes(row[0]) for row in rows]
 
     def put_unexplained(self, checkpoint: Checkpoint, note: bytes) -> bool:
-        """Store a signed checkpoint whose leaves are unknown; return whether it is new and there was room.
+        """Store a signed checkpoint with unknown leaves; return False for a duplicate or if there is no room.
 
         An era has at most `PIECES_MAX` unexplained notes.
         """

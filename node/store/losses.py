@@ -1,6 +1,6 @@
-"""Stores each loss after which the node may have forgotten what families said, and what has happened since.
+"""Stores each loss after which the node may have forgotten families' requests, and the recovery since then.
 
-The node does not know what it has forgotten. So only facts that it learned after the newest loss lift a
+The node does not know which requests are lost. So only facts learned after the newest loss lift a
 doubt: that a school's staff have sent their requests again, or that a family has asked for an erasure again.
 Each fact is a keyed hash that includes the id of the loss. A backup that was made in between therefore lifts
 no doubt about the next loss.
@@ -75,7 +75,7 @@ class Losses:
         return next(reversed(self.all()), None)
 
     def note(self, loss: Loss) -> None:
-        """Store a loss, unless it is known. On return it is safe on disk, and every school waits.
+        """Store a loss durably, and make every school wait. A known loss is ignored.
 
         If the loss before is not over, the new loss reaches back as far.
         """

@@ -91,7 +91,7 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:
     """Yield the entries of a log of which this node has only the leaf. ``state`` is the end of the log.
 
-    These entries came back from other agencies. Entries of the node itself and of former registrars are left
+    The entries came back from other agencies. Entries of the node itself and of former registrars are left
     out, because nobody can send their content.
     """
     *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
@@ -112,9 +112,9 @@ def _system_keys(state: ChainState) -> set[bytes]:
 def _affected_places(
     database: Database, rows: Set[int], logs: StoredLogs, state: ChainState
 ) -> Iterator[Place]:
-    """Yield the log positions of the entries that are encrypted with keys in these lost rows.
+    """Yield the log positions of the entries that are encrypted with keys in the lost ``rows``.
 
-    Grants whose scopes are lost come first, because other entries depend on them.
+    Grants with lost scopes come first, because other entries depend on them.
     """
     sealed = database.rows(f"SELECT commitment, data_key >> {SLOT_BITS} FROM scope")
     scopes = {commitment for commitment, row in sealed if row in rows}

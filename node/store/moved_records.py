@@ -101,7 +101,7 @@ class MovedRecords:
         return sha256(codec.encode([self._origin.era, sizes])).digest()[:MARK_BYTES]
 
     def position_of(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _EntryPosition:
-        """Return where a record's entry sorts in a repaired log, and where it first stood if it was moved."""
+        """Return the sort position of a record's entry in a repaired log, and its place before a move."""
         place = self._logs.find_entry(history, stored.entry_id)
         if place is None:
             return self._position_if_absent(stored, history)
@@ -133,7 +133,7 @@ class MovedRecords:
         return [at, *list(self._logs.history(at.origin, at.branch))[1:]]
 
     def _position_if_absent(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _EntryPosition:
-        """Return where an entry sorts that the repaired log lacks, and where it first stood.
+        """Return the sort position and the original place of an entry that the repaired log lacks.
 
         The entry comes with the first opening that closed its branch. If no opening closed the branch, the
         entry comes last, and only in the complete log.

@@ -1,11 +1,12 @@
-"""Reads all rows of both databases in small steps, and finds damaged rows ("scrubbing"). It writes nothing.
+"""Reads all rows of both databases in small steps, and finds damaged rows ("scrubbing"). Nothing is written.
 
-Every table is read, also a table that is added later, so a broken page shows wherever it is. Where rows can
+Every table is read, also a table that is added later, so a broken page shows anywhere. Where rows can
 be compared with something, they are:
 
-- a leaf with its hash, the Merkle tree and the index of entries; a checkpoint with the tree and its
+- a leaf with the stored hash, the Merkle tree and the index of entries; a checkpoint with the tree and the
   signature;
-- a record with its hash, with the indexes by hash and by pupil, and with the root that its author has signed;
+- a record with the stored hash, with the indexes by hash and by pupil, and with the root that the author has
+  signed;
 - every encrypted value with its authentication tag.
 
 Without the node's keys only the public rows and the indexes are compared. Counters, days and the cosignatures
@@ -96,7 +97,7 @@ class Scrub:
     def step(self, position: ScrubPosition) -> ScrubPosition | None:
         """Check the next rows, and return where to go on; None at the end. Raise `Damaged` for damage.
 
-        Other errors, such as a server that does not answer, stay a plain `StoreError`.
+        Other errors, for example a server that does not answer, stay a plain `StoreError`.
         """
         if position.table not in self._tables:  # another version has stored this position
             return self.after(position.table)

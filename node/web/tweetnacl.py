@@ -1,7 +1,8 @@
 """Hands TweetNaCl to browsers that lack Ed25519 and X25519, which Web Crypto has only since 2025.
 
-The library is not in the repository. A build gets it from npm (``tools/fetch_tweetnacl.py``), and
-``tweetnacl.json`` pins its hash. The build, the node, the page and the page's policy all check that hash.
+The library is not in the repository. A build fetches the file from npm (``tools/fetch_tweetnacl.py``), and
+``tweetnacl.json`` pins the file's hash. The build, the node, the page and the page's policy all check that
+hash.
 """
 
 from __future__ import annotations
