@@ -75,7 +75,7 @@ server {{
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class InstallStep:
     """A change to the system: a description for the operator, and the function that applies the change."""
 
     text: str
@@ -116,7 +116,7 @@ def web_configuration(web_server: str, url: str, listen: str) -> str:
     )
 
 
-def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[Step]:
+def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[InstallStep]:
     """Return the steps that a server still needs, and change nothing.
 
     ``ask_passphrase`` is called only if there is no passphrase file. Raise `Usage` if the steps cannot work.
@@ -138,11 +138,11 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         *_link_steps(server.root / "usr/local/bin/pledger", program),
     ]
     if files and server.is_real and Path("/run/systemd/system").is_dir():
-        files.append(Step("let systemd read the units", partial(_run, "systemctl", "daemon-reload")))
+        files.append(InstallStep("let systemd read the units", partial(_run, "systemctl", "daemon-reload")))
     return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
 
 
-def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Step]:
+def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[InstallStep]:
     """Return the step that gives a public file this text, if it has another; ``keep_old`` keeps the old
     file."""
     old = path.with_name(f"{path.name}.old")
@@ -156,10 +156,12 @@ def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Step]:
 
     with disk_errors(path):
         if not path.exists():
-            return [Step(f"write {path}", write)]
+            return [InstallStep(f"write {path}", write)]
         if path.read_bytes() == text.encode():
             return []
-    return [Step(f"replace {path}, and keep it as {old.name}" if keep_old else f"replace {path}", write)]
+    return [
+        InstallStep(f"replace {path}, and keep it as {old.name}" if keep_old else f"replace {path}", write)
+    ]
 
 
 def units(program: Path) -> dict[str, str]:
@@ -176,12 +178,12 @@ def units(program: Path) -> dict[str, str]:
     }
 
 
-def _unit_steps(server: ServerPlan, program: Path) -> Iterator[Step]:
+def _unit_steps(server: ServerPlan, program: Path) -> Iterator[InstallStep]:
     for name, text in units(program).items():
         yield from file_steps(server.root / UNITS / name, text)
 
 
-def _link_steps(link: Path, target: Path) -> Iterator[Step]:
+def _link_steps(link: Path, target: Path) -> Iterator[InstallStep]:
     """Yield the step that makes a link, unless something has its name."""
 
     def make() -> None:
@@ -191,10 +193,10 @@ def _link_steps(link: Path, target: Path) -> Iterator[Step]:
             link.symlink_to(target)
 
     if not (link.is_symlink() or link.exists()):
-        yield Step(f"link {link} to {target}", make)
+        yield InstallStep(f"link {link} to {target}", make)
 
 
-def _user_steps(server: ServerPlan) -> Iterator[Step]:
+def _user_steps(server: ServerPlan) -> Iterator[InstallStep]:
     """Yield the step that adds the service's user. Below another root folder, only root can do that."""
 
     def add() -> None:
@@ -208,7 +210,7 @@ def _user_steps(server: ServerPlan) -> Iterator[Step]:
         _run("useradd", *below, *options, USER)
 
     if system.is_root() and _user_ids(server) is None:
-        yield Step(f"add the user {USER}", add)
+        yield InstallStep(f"add the user {USER}", add)
 
 
 def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
@@ -220,7 +222,7 @@ def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
     return next(((int(user[2]), int(user[3])) for user in users if user[0] == USER), None)
 
 
-def _folder_steps(server: ServerPlan) -> Iterator[Step]:
+def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
     """Yield the steps that make the node's folders, or give them to its user: a new disk belongs to root."""
 
     def make(path: Path, mode: int) -> None:
@@ -234,12 +236,12 @@ def _folder_steps(server: ServerPlan) -> Iterator[Step]:
     private = [server.root / parent / server.agency for parent in (HOME, BACKUPS, KEY_COPIES)]
     for path, mode in {server.root / HOME: 0o755, **dict.fromkeys(private, 0o700)}.items():
         if not path.is_dir():
-            yield Step(f"make the folder {path}", partial(make, path, mode))
+            yield InstallStep(f"make the folder {path}", partial(make, path, mode))
         elif system.is_root() and (ids is None or system.owner_of(path) != ids[0]):
-            yield Step(f"give {path} to the user {USER}", partial(make, path, mode))
+            yield InstallStep(f"give {path} to the user {USER}", partial(make, path, mode))
 
 
-def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[Step]:
+def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[InstallStep]:
     """Yield the step that stores the passphrase. It has to open the node's keys, if there are any."""
     path, key_file = server.passphrase_file, server.directory / NODE_KEY_FILE
     if path.exists():
@@ -256,7 +258,7 @@ def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> 
         with disk_errors(path):
             system.give_to(path, 0, 0)
 
-    yield Step(f"store the node's passphrase in {path}", store)
+    yield InstallStep(f"store the node's passphrase in {path}", store)
 
 
 def _run(*command: str) -> None:
