@@ -1,4 +1,4 @@
-"""The client library: what staff, auditors and nodes need to talk to a ledger.
+"""The client library: staff, auditors and nodes use it to talk to a ledger.
 
 Programs use only the names in ``__all__``, which docs/API.md describes. All modules below this package are
 internal, and change without notice::
@@ -8,8 +8,8 @@ internal, and change without notice::
     school = Workspace("~/.pledger", passphrase=passphrase)
     school.append(Fact("p1", "subject_result", fields))
 
-A name is loaded when it is first used. Every command and every node imports this package, and most of them
-need none of these names.
+A name is loaded on first use. Every command and every node imports this package, and most of them
+need none of the names.
 """
 
 from importlib import import_module

@@ -1,9 +1,10 @@
 """Defines the errors of the commands. The errors of ``ledger`` and ``node`` are defined there.
 
-Each error is a `LedgerError`, so a table in ``cli.terminal.output`` gives its exit code, and a single
-function prints it.
+Each error is a `LedgerError`, so a table in ``cli.terminal.output`` gives the exit code, and a single
+function prints the message.
 
-A problem of a record has a code. Its text says what is wrong; ``cli.terminal.advice`` adds what to type.
+A problem of a record has a code. The problem's text describes the fault; ``cli.terminal.advice`` adds the
+command to type.
 """
 
 from __future__ import annotations
@@ -94,10 +95,10 @@ class ExistingRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CellProblem:
-    """A problem in a list: its place, the value, and what would be right.
+    """A problem in a list: the place, the value, and a message.
 
-    ``row`` counts like a spreadsheet: the headers are row 1. It is None if the problem concerns the whole
-    file.
+    ``row`` counts like a spreadsheet: the headers are row 1. ``row`` is None if the problem concerns the
+    whole file.
     """
 
     file: str
@@ -138,7 +139,7 @@ class UnreadableSource(LedgerError):
     """The source of a feed is empty, or cannot be read as a whole. Nothing was signed."""
 
     def __init__(self, source: str, why: str) -> None:
-        """Name the source, and what is wrong with it."""
+        """Name the source, and the reason for the refusal."""
         super().__init__("nothing was taken from the source {source}: {why}", source, why)
 
 

@@ -1,4 +1,4 @@
-"""Defines what the calls of a `Workspace` return, and how they refuse."""
+"""Defines the results and the errors of the methods of `Workspace`."""
 
 from __future__ import annotations
 

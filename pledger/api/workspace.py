@@ -1,7 +1,8 @@
 """Records and reads pupils' facts for a program, by the functions that commands and the office use.
 
-A program differs from a person in two ways. It cannot be asked, so each doubt is a refusal until the caller
-confirms its code. And it runs again unwatched, so nothing is signed before the node has said what is new.
+Unlike a person, a program cannot be asked, so each doubt is a refusal until the caller
+confirms the doubt's code. A program also runs again unattended, so nothing is signed before the node has said
+which facts are new.
 """
 
 from __future__ import annotations

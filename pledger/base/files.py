@@ -142,9 +142,9 @@ def write_stream(path: Path, *, mode: int = PRIVATE_MODE) -> Iterator[BinaryIO]:
 def staged(folder: Path, name: str) -> Iterator[Path]:
     """Yield an empty folder for new files; when the block ends, move them to the same places in ``folder``.
 
-    The block writes the files, and opens them again. If it raises, ``folder`` stays unchanged. The new folder
-    is ``.NAME.new`` inside ``folder``, which may be a mount point. What a killed process has left under this
-    ``name`` is deleted first, so only one process at a time may use a name.
+    The block writes the files, and opens them again. If the block raises, ``folder`` stays unchanged. The new
+    folder is ``.NAME.new`` inside ``folder``, which may be a mount point. Leftovers of a killed process under
+    this ``name`` are deleted first, so only one process at a time may use a name.
     """
     stage, is_new = folder / f".{name}.new", not folder.exists()
     make_folder(folder, mode=0o700)
@@ -179,7 +179,7 @@ def copy_file(source: Path, target: Path) -> None:
 
 
 def read_backwards(path: Path, block_bytes: int) -> Generator[bytes, None, None]:
-    """Yield the blocks of a file from its end to its start, and cut each block off the file.
+    """Yield the blocks of a file from last to first, and cut each block off the file.
 
     So a file can be turned into another file on a disk that has no room for both. Only the last block that
     is yielded can be short.

@@ -245,9 +245,9 @@ def forbid_core_dumps() -> None:
 
 
 def limit_own_memory(bytes_max: int) -> None:
-    """Make this process get a `MemoryError` when it asks for more memory. Raises `OSError` if that fails.
+    """Limit this process's memory: a larger allocation raises `MemoryError`. Raises `OSError` if that fails.
 
-    Linux limits the address space. On Windows the process enters a job object of its own, which limits the
+    Linux limits the address space. On Windows the process enters a new job object, which limits the
     committed memory. macOS has no such limit, and nothing changes there.
     """
     if sys.platform == "win32":
@@ -276,7 +276,7 @@ def uptime_s() -> float:
 def user_language() -> str:
     """Return "ru" if Windows shows Russian to this user, otherwise "".
 
-    On other systems the environment says it.
+    Other systems use the environment.
     """
     if sys.platform != "win32":
         return ""

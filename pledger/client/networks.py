@@ -1,7 +1,7 @@
 """Decides to which addresses from rosters and cards a node or a monitor may connect.
 
-Other agencies choose these addresses, and must not be able to lead anybody into an internal network. So a
-private address needs the operator's consent. Whoever starts from an address on loopback can only have peers
+Other agencies choose the addresses, and must not be able to lead anybody into an internal network. So a
+private address needs the operator's consent. A caller that starts from a loopback address can only have peers
 on the same machine, and needs no consent for them.
 """
 
@@ -18,8 +18,8 @@ Network: TypeAlias = IPv4Network | IPv6Network
 def is_on_loopback(url: str) -> bool:
     """Return whether a URL can only mean this machine.
 
-    A name other than ``localhost`` never does, whatever it resolves to: Debian resolves a server's own name
-    to 127.0.1.1.
+    The only host name that counts is ``localhost``, and names are not resolved: Debian resolves a server's
+    own name to 127.0.1.1.
     """
     try:
         host = urlsplit(url).hostname or ""

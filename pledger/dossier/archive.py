@@ -125,7 +125,7 @@ def _branch_members(
 
 
 def _evidence_members(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
-    """Yield path and content of a log's fork evidence, and of its checkpoints whose leaves are unknown."""
+    """Yield path and content of a log's fork evidence, and of the checkpoints with unknown leaves."""
     kinds: tuple[PieceKind, ...] = ("evidence", "unexplained")
     for kind in kinds:
         for number in range(layout.PIECES_MAX):

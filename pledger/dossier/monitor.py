@@ -1,7 +1,7 @@
-"""Watches a ledger from outside: keeps a copy, asks several nodes, and reports what is new or wrong.
+"""Watches a ledger from outside: keeps a copy, asks several nodes, and reports news and faults.
 
-A monitor has no key and trusts no node. Its strength is its memory: the copy never loses a signed checkpoint
-(`pledger.dossier.publishing`), so even all agencies together cannot replace a history unseen.
+A monitor has no key and trusts no node. The monitor relies on memory: the copy never loses a signed
+checkpoint (`pledger.dossier.publishing`), so even all agencies together cannot replace a history unseen.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Observation:
 
 @dataclass(slots=True)
 class Round:
-    """What a monitor has learned in one round."""
+    """The results of a monitor's round: observations, and the nodes that were asked and that answered."""
 
     observations: list[Observation] = field(default_factory=list)
     asked: set[str] = field(default_factory=set)
@@ -188,7 +188,7 @@ class Monitor:
 
 
 def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:
-    """Return the addresses of an agency's node: those on its card, then that in the roster."""
+    """Return the addresses of an agency's node: first from the card, then from the roster."""
     on_card = verified.logs[agency].urls if agency in verified.logs else ()
     return list(dict.fromkeys(filter(None, (*on_card, roster.urls.get(agency)))))
 

@@ -81,7 +81,7 @@ class Verified:
 
 
 class VerifiedCopy:
-    """The copy in a folder, and what is known about it."""
+    """A copy of a ledger in a folder, with the stored result of the last verification."""
 
     def __init__(self, folder: Path, progress: Progress) -> None:
         self._folder = folder
@@ -98,7 +98,7 @@ class VerifiedCopy:
         return None
 
     def verify(self, rosters: Sequence[Roster], last: Verified | None) -> Verified:
-        """Verify what the copy has gained since ``last``; store the result, and return it."""
+        """Verify the copy's additions since ``last``; store and return the result."""
         sizes = dict(self._sizes(rosters))
         if last and (
             last.program != VERSION or any(RULES[rule].error is MissingData for rule, _ in last.problems)
@@ -201,7 +201,7 @@ class VerifiedCopy:
         return _verified_log(log.branch, state, counts_of(state, log.counts.entries + len(new_ids)))
 
     def _store_ids(self, agency: str, ids: bytes) -> None:
-        """Replace an agency's ids. First list those that are gone, and strike out those that are back."""
+        """Replace an agency's entry ids, after updating the list of the ids that have disappeared."""
         path, listing = self._folder / ENTRIES / agency, self._folder / REMOVED / agency
         before, listed = (
             read_file(file, bytes_max=FILE_BYTES_MAX) if file.exists() else b"" for file in (path, listing)

@@ -1,7 +1,8 @@
 """Makes records from the exact values of a program. A value is checked, and is never changed.
 
-`pledger.drafts.values` reads the cells that people type, and has to guess what they mean. Here nothing is
-guessed: ``01.02.2026`` is no date, and the number 7 is not the mark "7". The checks are those of a row.
+`pledger.drafts.values` reads the cells that people type, and has to guess their meaning. Here nothing is
+guessed: ``01.02.2026`` is no date, and the number 7 is not the mark "7". The checks are the same as for a
+row.
 """
 
 from __future__ import annotations

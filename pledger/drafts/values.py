@@ -77,7 +77,7 @@ def value_of(text: str, part: Part) -> Value:
 
 
 def with_usual_mark(fields: Mapping[str, Any], own_marks: Sequence[str]) -> dict[str, Any]:
-    """Return the fields of a record, with the mark spelled as its scale has it.
+    """Return the fields of a record, with the mark spelled as in the record's scale.
 
     ``own_marks`` are the marks of the school's own scale.
     """

@@ -1,7 +1,7 @@
-"""Gives each column of a table a meaning, a question, or a reason why it is left out.
+"""Gives each column of a table a meaning, a question, or a reason for leaving it out.
 
-A person's answer decides first, then a header that is known in all its words, then cells that can mean only
-one thing. A column that may have marks, and whose header is not understood, is asked about.
+A person's answer decides first, then a header with only known words, then cells with a single possible
+meaning. A person is asked about a column with an unknown header that may have marks.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ _LOOKS: Mapping[str, Callable[[str], object]] = {
 
 
 def kind_named(text: str) -> str:
-    """Return the kind of achievement that a cell names by its code or its title; "" if it names none."""
+    """Return the kind of achievement that a cell names by code or title, or ""."""
     return _kinds_by_name().get(plain(text), "") if text else ""
 
 
@@ -88,7 +88,7 @@ def _kinds_by_name() -> dict[str, str]:
 
 
 class ColumnFinder:
-    """Finds what the columns of a table contain, and then what they mean for a kind of records."""
+    """Classifies the content of a table's columns, and then maps the columns to the fields of a kind."""
 
     def __init__(self, grid: Grid, lines: Lines, school: SchoolData, dialogue: Dialogue) -> None:
         """Read the headers and cells of all columns with values."""
@@ -104,7 +104,7 @@ class ColumnFinder:
     def likely_kinds(self, titles: str, facts: Collection[str]) -> list[str]:
         """Return the kinds that the table may have; a person is asked unless there is exactly one.
 
-        ``titles`` is the text above the table, and ``facts`` are the fields that it states.
+        ``titles`` is the text above the table, and ``facts`` are the fields stated there.
         """
         said = [self._said(column) for column in self._columns]
         found = {*self._contents.values(), *said}
@@ -201,7 +201,7 @@ class ColumnFinder:
         return [column for column in self._open() if self._contents[column.place] == content]
 
     def _ask(self, column: Column, choices: Iterable[str]) -> None:
-        """Ask what a column has, unless a person has answered this for all such columns."""
+        """Ask for a column's meaning, unless an answer about the whole table or file applies."""
         answer = self._dialogue.answer("column", *self._grid.about)
         if answer == NOTHING:
             column.leave_out(LEFT_OUT)
@@ -222,7 +222,7 @@ class ColumnFinder:
     def _headers(self) -> dict[int, tuple[str, ...]]:
         """Return the texts above each column, from top to bottom and without repetitions.
 
-        If the file has lost its merged cells, a text also applies to the empty cells to its right.
+        If the file has lost the merging of cells, a text also applies to the empty cells on the right.
         """
         grid = self._grid
         lines = [dict(grid.seen[row]) for row in self._lines.header]
@@ -250,7 +250,7 @@ class ColumnFinder:
         return Sentence("personal data, not imported") if is_personal else ""
 
     def _content_of(self, column: Column) -> str:
-        """Return what a column contains, by its whole header or else by its cells."""
+        """Return the type of a column's content, judged by the whole header or else by the cells."""
         if column.place in self._lines.who:
             return self._lines.who[column.place]
         if self._why_unread(column) or self._said(column):

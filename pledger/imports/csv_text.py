@@ -59,10 +59,11 @@ class DecodedText:
 
 
 def decode(data: bytes, file: str, encoding: str = "") -> DecodedText:
-    """Decode the bytes of a text file by its byte order mark, else by ``encoding``, else as UTF-8 or by a
+    """Decode the bytes of a text file by byte order mark, else by ``encoding``, else as UTF-8 or by a
     guess.
 
-    Raises `ListMalformed` if the bytes are not text in the encoding; the error names the row and what to do.
+    Raises `ListMalformed` if the bytes are not text in the encoding; the error names the row and gives
+    advice.
     """
     for mark, name in _MARKS:
         if data.startswith(mark):
@@ -173,9 +174,9 @@ def _fit_of(lines: Sequence[str], delimiter: str) -> tuple[float, int]:
 
 
 def _split(lines: Sequence[str], delimiter: str, usual: int) -> Iterator[tuple[list[str], bool]]:
-    """Yield the cells of each row, and whether a quote in it is wrong. Most rows have ``usual`` cells.
+    """Yield the cells of each row, and whether the row has a wrong quote. Most rows have ``usual`` cells.
 
-    A quoted cell may have several lines. If it takes in lines that are whole rows, its quote was not closed.
+    A quoted cell may have several lines. A cell that swallows whole rows has an unclosed quote.
     """
     start = 0
     while start < len(lines):

@@ -2,11 +2,11 @@
 
 Each row ends in a checksum: a hash over the ledger, the school and the row's cells. A row whose checksum
 still fits was signed before, and is left out on every computer of the school. Rows that a person has changed
-or added are imported like those of any list. The checksum ignores how a spreadsheet rewrites days and
+or added are imported like the rows of any list. The checksum ignores how a spreadsheet rewrites days and
 numbers.
 
-Rejected: asking the node about each row. It would take a row for new after a withdrawal, after a pupil's
-return, and while it cannot be reached.
+Rejected: asking the node about each row. The node would take a row for new after a withdrawal, after a
+pupil's return, and while unreachable.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ def read_download(
 ) -> ReturnedDownload | None:
     """Return the rows of a download that are still to be imported; None for any other file.
 
-    Without a ``chosen_kind`` they have the kind of the first such row.
+    Without a ``chosen_kind`` the first of the rows decides the kind.
     """
     names = {
         *FIRST_COLUMNS,

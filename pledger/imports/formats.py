@@ -1,6 +1,6 @@
-"""Finds the format of a file by its content, and reads its sheets. This is the program of the child process.
+"""Detects a file's format from the content, and reads the sheets. This is the program of the child process.
 
-No reader limits its own time or memory. Other modules call `pledger.imports.reader.read_sheets`, which does.
+No reader limits time or memory. Other modules call `pledger.imports.reader.read_sheets`, which does.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def _foreign_error(file: str, what: str) -> ListMalformed:
 
 
 def main() -> None:
-    """Read a file from standard input, and write its `ReadResult`. Exit with an error if memory runs out.
+    """Read a file from standard input, and write a `ReadResult`. Exit with an error if memory runs out.
 
     The only argument is the limit of memory in bytes. The first line of the input is JSON with the file's
     name and encoding: other users could read arguments, and the name may be that of a child.

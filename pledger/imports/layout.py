@@ -30,7 +30,7 @@ class SheetFact(NamedTuple):
 
 @dataclass(slots=True, kw_only=True)
 class Column:
-    """A column with values. It has a meaning, an open question, or a reason why it is left out."""
+    """A column with values, and with a meaning, an open question, or a reason for being left out."""
 
     place: int
     header: tuple[str, ...]
@@ -121,5 +121,5 @@ class Layout:
     """Whether the whole table waits for an answer."""
 
     def having(self, *meanings: str) -> list[Column]:
-        """Return the columns with one of these meanings."""
+        """Return the columns with any of ``meanings``."""
         return [column for column in self.columns if column.meaning in meanings]

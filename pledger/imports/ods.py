@@ -1,6 +1,7 @@
-"""Reads the sheets of an OpenDocument spreadsheet (ODS), which stores each cell's text as it is shown.
+"""Reads the sheets of an OpenDocument spreadsheet (ODS), which stores each cell's text as displayed.
 
-Rejected library: odfpy leaves repeated rows, styles and hidden columns to its caller, and these are the work.
+Rejected library: odfpy leaves repeated rows, styles and hidden columns to the caller, and they are most of
+the work.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ def _repeated(elements: Iterator[Element], way: str) -> Iterator[tuple[range, El
 
 
 def _shown(cell: Element, struck: Set[str]) -> Shown:
-    """Return what a cell shows, without struck-out parts and comments."""
+    """Return a cell's displayed text and oddity, without struck-out parts and comments."""
     lines = cell.findall(f"{_TEXT}p")
     text = " ".join(_text_of(line, struck) for line in lines).strip()
     if not text and (whole := " ".join(_text_of(line, set()) for line in lines).strip()):

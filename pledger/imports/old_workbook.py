@@ -1,7 +1,7 @@
 """Reads workbooks of Excel 2 to 2003 (XLS) with xlrd. Some school programs can write no other format.
 
-xlrd does not tell which cells are formulas, so their stored results count as typed values. xlrd trusts its
-input: only the limits of the child process (`pledger.imports.reader`) bound its time and memory.
+xlrd does not tell which cells are formulas, so their stored results count as typed values. xlrd trusts the
+input: only the limits of the child process (`pledger.imports.reader`) bound the time and memory.
 """
 
 from __future__ import annotations

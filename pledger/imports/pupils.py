@@ -21,7 +21,7 @@ _WHOLE_CLASS = 0.7
 
 
 class Mention(NamedTuple):
-    """What a row says about its pupil. A text is "" if the row does not say it."""
+    """The cells of a row that identify a pupil. A missing value is ""."""
 
     name: str
     local_id: str
@@ -54,8 +54,8 @@ class PupilChooser:
     ) -> tuple[dict[int, str], list[UnsurePupil]]:
         """Return the local id or `NOTHING` for each row that is certain, and the rows that are not.
 
-        ``facts`` is equal for rows about the same thing: two such rows with one name may be two children.
-        ``needs_notice`` is set if the records of a pupil who has left need a confirmation.
+        ``facts`` is equal for rows about the same thing: two rows with equal facts and the same name may be
+        two children. ``needs_notice`` is set if the records of a pupil who has left need a confirmation.
         """
         grid, main_class = self._layout.grid, self._main_class()
         decided = {mention: self._narrow(mention, main_class, needs_notice) for mention in self._found}

@@ -1,4 +1,4 @@
-"""Reads the sheets of a foreign file in a child process, with one limit on time and one on memory.
+"""Reads the sheets of a foreign file in a child process, with limits on time and memory.
 
 A few kilobytes can unpack to gigabytes, or keep a parser busy for hours. Limits inside each reader missed
 such files again and again. The child gets the file's bytes, and no key or passphrase.

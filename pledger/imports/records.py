@@ -1,7 +1,7 @@
-"""Makes the records of a table from its `Layout`, and notes what becomes of each row.
+"""Makes the records of a table from a `Layout`, and notes the outcome of each row.
 
 A field comes from the nearest source: an answer about the cell's row or column, the row's own cell, the
-column, the section, the table. If no source has it, a person is asked, and the row waits.
+column, the section, the table. If no source has the field, a person is asked, and the row waits.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ _ENROLLING_MONTHS = range(6, 10)
 
 @dataclass(slots=True, kw_only=True)
 class TableReading:
-    """A table with its layout, and what has become of its rows."""
+    """A table's layout, and the outcome of each row."""
 
     layout: Layout
     records: dict[int, list[Row]] = field(default_factory=dict)
@@ -234,7 +234,7 @@ class RecordMaker:
         return _says_void(text, is_mark=self._kind.name == MARKS)
 
     def _with_pupils(self, rows: list[int]) -> list[int]:
-        """Return the rows whose pupil is certain, and note the others."""
+        """Return the rows with a certain pupil, and note the uncertain rows."""
         table, layout = self._table, self._layout
         telling = layout.having(SUBJECT, "term", "school_year", "result_type", "title", "category", "date")
         facts = {
@@ -525,7 +525,7 @@ class RecordMaker:
         return self._layout.sections[row].facts.get(name) or (fact.value if fact else "")
 
     def _source(self, name: str, mark: Column | None) -> Column | None:
-        """Return the column of a field. Of several, it is the nearest one to the left of the marks."""
+        """Return the column of a field. Of several, choose the nearest to the left of the marks."""
         found = self._columns.get(name, ())
         left = [column for column in found if mark and column.place <= mark.place]
         return left[-1] if left else found[0] if found else None

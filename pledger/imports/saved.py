@@ -74,7 +74,7 @@ def format_saved(saved: SavedReading) -> bytes:
 
 
 def parse_saved(data: bytes) -> SavedReading | None:
-    """Return what `format_saved` has written; None for any other bytes."""
+    """Parse the output of `format_saved`; return None for any other bytes."""
     with suppress(ValueError, TypeError, RecursionError):
         match json.loads(data):
             case {"headers": str(headers), "answers": list(answers)}:

@@ -97,7 +97,7 @@ def column_of(letters: str) -> int:
 
 
 def shown_number(number: float, code: str, first_day: datetime.date) -> Shown:
-    """Return a number as its format ``code`` shows it: 81 for 80.5 in the format 0, and 007 for 7 in 000.
+    """Format a number by the cell format ``code``: 81 for 80.5 in the format 0, and 007 for 7 in 000.
 
     A date becomes an ISO date in every format. Thousands are not separated.
     """

@@ -1,4 +1,4 @@
-"""Cuts the sheets of a file into tables, and turns those whose pupils stand in a row."""
+"""Cuts the sheets of a file into tables, and transposes the tables that have a column for each pupil."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Finds the facts that the titles of a table state: term, school year, day, class, subject, level, pupil.
 
-A title holds for the rows below it. A title between pupils ends the facts that it may have replaced, even if
-it is not understood: then a person is asked.
+A title holds for the rows below. A title between pupils ends the facts that it may have replaced, even if not
+understood: then a person is asked.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ _SIZE = re.compile(r"\s*([0-9]{1,5})")
 
 
 def read_page(text: str) -> Sheet | None:
-    """Return the rows of a page; None if it has no table. Raises an error if it cannot be read whole."""
+    """Return the rows of a page, or None without a table. Raises if the page is not fully readable."""
     reader = _PageReader()
     # Without `huge_tree`, libxml2 stops at a long picture in an attribute.
     parser = etree.HTMLParser(target=reader, encoding="utf-8", huge_tree=True)  # type: ignore[call-overload]

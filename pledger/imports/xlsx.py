@@ -68,7 +68,7 @@ class Workbook:
             yield sheet
 
     def _elements(self, path: str, *tags: str) -> Iterator[Element]:
-        """Yield the elements with these tags in a part, each valid until the next; none if it is missing."""
+        """Yield a part's elements with ``tags``, each valid until the next. A missing part has none."""
         if path in self._parts:
             with self._archive.open(self._parts[path]) as stream:
                 wanted = [f"{{*}}{tag}" for tag in tags]
@@ -132,7 +132,7 @@ class Workbook:
                 sheet.put(row, column, *self._shown(cell))
 
     def _shown(self, cell: Element) -> Shown:
-        """Return what a cell shows, by its type and style."""
+        """Return a cell's displayed text and oddity, according to type and style."""
         parts = {str(part.tag).rpartition("}")[2]: part for part in cell}
         stored = (parts["v"].text or "") if "v" in parts else ""
         style = int(cell.get("s") or 0)

@@ -24,7 +24,7 @@ def format_code(data: bytes) -> str:
 
 
 def parse_code(typed: str) -> str:
-    """Return a typed code as `format_code` writes it; raise `Malformed` if it cannot be a code."""
+    """Return a typed code in the form of `format_code`; raise `Malformed` for an invalid code."""
     chars = typed.upper().translate(_MISREAD)
     if len(chars) != CODE_CHARS or not set(chars) <= set(ALPHABET):
         raise Malformed(

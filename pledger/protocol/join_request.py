@@ -66,7 +66,7 @@ Applicant: TypeAlias = NewStaff | NewMember | RecoveryHolder
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinRequest:
-    """A request whose signature is valid, with its exact bytes."""
+    """A request with a verified signature, and the request's exact bytes."""
 
     raw: bytes
     ledger_id: bytes
@@ -80,7 +80,8 @@ class JoinRequest:
     def check_code(self) -> str:
         """The code that the applicant reads out.
 
-        It covers the signature, so nobody can guess it from a granted key and find out the key's school.
+        The code covers the signature, so nobody can derive it from a granted key and find out the key's
+        school.
         """
         if isinstance(self.applicant, RecoveryHolder):
             return recovery_code(self.ledger_id, self.key)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Organisation:
-    """A school or issuer, as its agency's registrar has named it. What the node does not know is empty."""
+    """A school or issuer, as named by the agency's registrar. Fields unknown to the node are empty."""
 
     id: str = ""
     """The code. It tells which records belong together, and is never shown to a family or an outsider."""

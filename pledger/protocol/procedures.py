@@ -1,7 +1,7 @@
 """Procedures by which staff tools, other nodes and auditors ask a node, without the transport.
 
 Each procedure is a generator that yields a `Request` and receives a `Response`, see
-`pledger.protocol.messages`. No answer is trusted because of its sender: the auditor's verifier checks a
+`pledger.protocol.messages`. No answer is trusted because of who sent it: the auditor's verifier checks a
 copied log before the log is stored.
 """
 
@@ -56,7 +56,7 @@ def fetch_branches(origin: Origin) -> Procedure[list[str]]:
 
 
 def fetch_missing() -> Procedure[list[bytes]]:
-    """Ask a node for the ids of the entries whose private content it has lost.
+    """Ask a node for the ids of the entries whose private content is lost.
 
     Their authors then send the bodies again.
     """

@@ -1,9 +1,10 @@
 """Makes a backup of a workspace: one file with key, settings and database. See ADR 0016.
 
-A backup must help when the computer is lost, but must not keep erased records for good. So the records in it
-open only with the staff key and a secret that the agency's node derives from its wrapping key. The node
-destroys that key 30 days after an erasure, and every copy of the backup loses its records on the same day.
-The class register is stored a second time, under the staff key alone, because no other place has the names.
+A backup must help when the computer is lost, but must not keep erased records for good. So the backup's
+records open only with the staff key and a secret that the agency's node derives from the wrapping key. The
+node destroys that key 30 days after an erasure, and every copy of the backup loses the records on the same
+day. The class register is stored a second time, under the staff key alone, because no other place has the
+names.
 
 `pledger.workspace.put_back` reads the file again.
 """

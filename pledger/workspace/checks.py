@@ -1,4 +1,4 @@
-"""Finds what this computer can say against a record without the node.
+"""Checks a record on this computer, without the node.
 
 Some findings are *doubts*: the record may be right, but only a person can know. A doubt is a problem until
 its code is confirmed. The office shows doubts before the signature, a command takes an option, and a program

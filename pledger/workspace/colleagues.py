@@ -6,11 +6,11 @@ folder that both computers see, or on a USB stick. The colleague's computer acce
 agency's log has the entry, so nobody can add a false mark. The copies are kept apart from the outbox.
 
 The shared folder has a subfolder for each reader. The reader replaces a file by a signed acknowledgement
-after reading it. The writer writes a file again if it is gone without an acknowledgement. The writer deletes
-a file if a record in it was erased or hidden, or if nobody has read the file for a month.
+after reading. The writer writes a file again if it is gone without an acknowledgement. The writer deletes a
+file if a contained record was erased or hidden, or if nobody has read the file for a month.
 
-A feed is a colleague too. It gets the class register and no records. From a feed only its entries and its
-cases (`pledger.workspace.feed_lists`) are taken, so it changes no name.
+A feed is a colleague too. A feed gets the class register and no records. From a feed only entries and cases
+(`pledger.workspace.feed_lists`) are taken, so a feed changes no name.
 """
 
 from __future__ import annotations

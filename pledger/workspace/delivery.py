@@ -91,7 +91,7 @@ class KnownRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """What happened to an entry when it was sent."""
+    """The result of sending an entry."""
 
     signed: OutboxEntry
     """The entry as it was first signed."""
@@ -118,7 +118,7 @@ class Delivery:
         return [outcome for outcome in self.outcomes if outcome.signed.entry_id in wanted]
 
     def news(self, besides: Iterable[OutboxEntry] = ()) -> Iterator[News]:
-        """Yield what happened to the entries that had waited: all entries ``besides`` those just signed."""
+        """Yield news about the entries that had waited. Skip ``besides``, the entries just signed."""
         new_ids = {stored.entry_id for stored in besides}
         for outcome in self.outcomes:
             if outcome.signed.entry_id in new_ids:
@@ -160,7 +160,7 @@ def send_waiting(
     settle: Settle = no_register,
     progress: Progress = _no_progress,
 ) -> Procedure[Delivery]:
-    """Send all waiting entries, the oldest first; return what happened to each."""
+    """Send all waiting entries, the oldest first; return the outcome of each."""
     outcomes, stopped, accepted_entries = list[Outcome](), None, _AcceptedEntries(outbox, settle)
     waiting = outbox.waiting()
 
@@ -239,7 +239,7 @@ def is_repetition(one: ReportedViolation) -> bool:
 
 
 def equal_records(problem: ProblemDocument, stored: OutboxEntry) -> dict[bytes, ReportedViolation]:
-    """Return the node's reasons by record if it refused only records that it has already; else nothing."""
+    """Return the node's reasons by record if all refused records are duplicates; else an empty dict."""
     hashes = {record.hash for record in stored.records}
     equal = {
         violation.record: violation

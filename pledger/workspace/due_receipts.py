@@ -1,7 +1,7 @@
-"""Gives a receipt one state in all commands.
+"""Keeps a receipt's state the same in all commands.
 
-``pledger outbox wait`` has no passphrase, so it cannot store a certified receipt in the encrypted outbox. It
-leaves an empty file instead, and the next command that shows receipts fetches and checks them.
+``pledger outbox wait`` has no passphrase, so it cannot store a certified receipt in the encrypted outbox. The
+command leaves an empty file instead, and the next command that shows receipts fetches and checks them.
 """
 
 from __future__ import annotations

@@ -265,7 +265,10 @@ class _ChildFinder:
         return next((pupil for pupil in classmates if pupil.is_enrolled), None)
 
     def _already_enrolled(self, row: Row, known: Pupil) -> ListedChild:
-        """Build the list entry for a child whom the class register has. The child stays in its class."""
+        """Build the list entry for a child who is already in the class register.
+
+        The class does not change.
+        """
         text = ""
         if known.class_name and loose(row.cells["class"]) != loose(known.class_name):
             text = say(

@@ -1,17 +1,17 @@
 """Hides the copies of records that the node calls destroyed, and destroys them only on proof.
 
 The node's word hides a record at once. The copy is destroyed `DAYS_HIDDEN` later, if the node still calls the
-record destroyed, and if one of these holds on that day:
+record destroyed, and if either condition holds on that day:
 
 - signed requests justify the destruction (`ledger.records.erasure`);
 - the record's last day is over, as computed here (`ledger.records.retention`).
 
 Without proof the record stays hidden until a person decides (`Erasures.keep`, `Erasures.destroy`). A record
-that the node no longer calls destroyed is shown again. The node is asked for a proof once, when it first
-names the record.
+that the node no longer calls destroyed is shown again. The node is asked for a proof once, at the first
+report of the record.
 
-A request that still waits comes without proof. It hides a record too, unless a law requires the record, and
-never destroys it.
+A request that still waits comes without proof. The request hides a record too, unless a law requires the
+record, and never destroys the record.
 """
 
 from __future__ import annotations
@@ -186,8 +186,8 @@ class Erasures:
         """Look for proofs of the hidden records, and destroy the proven records whose time is over.
 
         Call this method only after `hide`, with the node's current answer and a confirmed clock.
-        ``fetch_proofs`` asks the node about some pupils. If it raises, the records stay hidden, and the next
-        call asks again.
+        ``fetch_proofs`` asks the node about some pupils. If that call raises, the records stay hidden, and
+        the next call asks again.
         """
         hidden = HIDDEN.read(self.store)
         chosen = {  # the days count from the first call of this method, because `hide` works with any clock
@@ -273,7 +273,8 @@ class Erasures:
     def _needs_verdict(self, report: Reported) -> bool:
         """Return whether a record is new, or its destruction is due.
 
-        A record without proof is judged once a day: its last day may pass, or a colleague's entry may arrive.
+        A record without proof is judged once a day: the record's last day may pass, or a colleague's entry
+        may arrive.
         """
         if report.verdict in ("proven", "expired"):
             return self._is_due(report)
@@ -320,9 +321,10 @@ class Erasures:
         return {name for name, report in reports.items() if proven.issuperset((name, *report.earlier))}
 
     def _knowledge(self, pseudonyms: Set[bytes], trust: Trust) -> dict[bytes, Knowledge]:
-        """Collect what this computer knows about some pupils without the node.
+        """Collect the locally stored evidence about some pupils, without asking the node.
 
-        A slip counts in any state, or the node could get rid of it by refusing its entry afterwards.
+        A slip counts in any state, or the node could get rid of the slip by refusing the slip's entry
+        afterwards.
         """
         if not pseudonyms:
             return {}

@@ -57,7 +57,7 @@ _LASTING: tuple[CaseReason, ...] = ("conflict", "withdrawn", "doubt")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FeedRun:
-    """What a run has found and done."""
+    """The result of a feed's run, with the numbers of unchanged, new and changed rows."""
 
     unchanged: int
     new: int
@@ -231,7 +231,7 @@ class _Comparison:
         return self._continued(case)
 
     def _continued(self, case: FeedCase) -> FeedCase:
-        """Return a case with the time and the decision that it has from the last run, if it is not new."""
+        """Return a case with the time and the decision from the last run; a new case starts now."""
         return self._before.get(case.key) or replace(case, since_ms=self._now_ms)
 
     def _missing(self) -> Iterator[FeedCase]:

@@ -1,8 +1,8 @@
 """Stores the rows that a feed has left to a person, and the decisions of people about them.
 
-A feed sends its lists to its colleagues in their sealed files, and gets the decisions back in the same way.
-Nothing of this goes to a node. Each run replaces the list of its source, so a case ends by itself when the
-journal or the class register is mended.
+A feed sends the lists to colleagues in their sealed files, and gets the decisions back in the same way.
+Nothing of this goes to a node. Each run replaces the list of the run's source, so a case ends by itself when
+the journal or the class register is mended.
 """
 
 from __future__ import annotations
@@ -75,13 +75,16 @@ class FeedCase:
 
     @property
     def name(self) -> str:
-        """The name in forms and decisions. It covers the content, so a decision holds for what was shown."""
+        """The name in forms and decisions.
+
+        The name covers the content, so a decision applies only as shown.
+        """
         return _digest([self.key, self.since_ms]).hex()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FeedList:
-    """What the runs of a feed have left of one source."""
+    """The cases of a feed's source, and the times of the last runs."""
 
     read_ms: Natural = 0
     """Time of the last run that could read the source (milliseconds since 1970)."""
@@ -117,9 +120,10 @@ def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
 
 
 def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int) -> None:
-    """Store a feed's newest lists in place of its earlier lists. Decisions about lasting cases stay.
+    """Store a feed's newest lists in place of the earlier lists. Decisions about lasting cases stay.
 
-    A time in the future counts as now. It would silence the warning about a source that has stopped.
+    A time in the future counts as now. Otherwise it would silence the warning about a source that has
+    stopped.
     """
     lists = {
         source: replace(listed, read_ms=min(listed.read_ms, now_ms), tried_ms=min(listed.tried_ms, now_ms))

@@ -86,7 +86,7 @@ class Preview:
 
     @cached_property
     def account(self) -> Account:
-        """What becomes of each row of the file."""
+        """The outcome of each row of the file."""
         problems = [*self.plan.problems, *self.plan.skipped] if self.plan else []
         asked = list[tuple[str, str]]()
         for child in self.enrolment.children if self.enrolment else ():
@@ -117,12 +117,12 @@ class Preview:
 def look_at(
     session: Session, file: ImportedFile, *, offline: bool = False, dry_run: bool = False, again: bool = False
 ) -> Preview:
-    """Read a school's file with the remembered answers, check its records with the node, and return a
+    """Read a school's file with the remembered answers, check the records with the node, and return a
     preview. Nothing new is signed.
 
-    With ``offline`` the node is not asked. With ``dry_run`` it is asked without sending the waiting entries
-    first. With ``again`` the file may restore withdrawn facts. Raises `ListMalformed` if the file cannot be
-    read.
+    With ``offline`` the node is not asked. With ``dry_run`` the node is asked without sending the waiting
+    entries first. With ``again`` the file may restore withdrawn facts. Raises `ListMalformed` if the file
+    cannot be read.
     """
     preview = _read(session, file)
     reading = preview.reading
@@ -158,7 +158,7 @@ def look_at(
 
 
 def _read(session: Session, file: ImportedFile) -> Preview:
-    """Read a file with its answers, and with those that are remembered or that follow from a download."""
+    """Read a file with the given answers, the remembered answers, and the answers implied by a download."""
     sheets, remembered = file.sheets(), read_import_memory(session.store)
     school = replace(school_of(session, remembered), notice_day=file.notice.shown_on if file.notice else None)
     headers = headers_of(sheets, school)

@@ -1,7 +1,7 @@
 """Stores which copies of records are hidden on this computer and why, and the proofs of erasures.
 
-A hidden record stays in its entry. The outbox leaves it out for pages, commands and colleagues.
-`pledger.workspace.erasures` decides what is hidden, shown again and destroyed.
+A hidden record stays in the entry, but the outbox omits it for pages, commands and colleagues.
+`pledger.workspace.erasures` decides which records are hidden, shown again and destroyed.
 """
 
 from __future__ import annotations

@@ -159,7 +159,7 @@ def worded(question: Question, reading: Reading | None, school: SchoolData) -> A
 
 
 def answer_to(asked: AskedQuestion, typed: str, school: SchoolData) -> str:
-    """Return the answer that a typed text means. It is read like a cell. Raises `Usage` if it means none."""
+    """Parse a typed answer like a cell; raise `Usage` if the text is not a valid answer."""
     name, choices = asked.question.field, asked.choices
     synonyms = {"no": NOTHING, YES: VALUE if name == "column" else YES}
     for value, title in choices.items():

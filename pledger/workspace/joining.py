@@ -69,8 +69,8 @@ def _check_agency(target: Target, roster: Roster) -> None:
 def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
     """Return the invitation by which an existing workspace checks a node.
 
-    ``typed`` is an invitation, or the node's new address: a workspace knows its ledger. Raises `Usage` for an
-    invitation to another ledger, and for a plain address if the workspace has lost its rosters.
+    ``typed`` is an invitation, or the node's new address: a workspace knows the ledger id. Raises `Usage` for
+    an invitation to another ledger, and for a plain address if the workspace has lost the rosters.
     """
     if is_invitation(typed):
         invitation = parse_invitation(typed)
@@ -111,7 +111,7 @@ def current_request(
     unlock: Callable[[], SigningKey],
     today: datetime.date,
 ) -> JoinRequest:
-    """Return the request that is kept in a folder, if it still holds; else sign a new request and keep it."""
+    """Return the folder's stored request if still valid; else sign and store a new request."""
     kept = kept_request(folder)
     if kept is not None and kept.applicant == applicant:
         with suppress(VerificationError):

@@ -1,7 +1,7 @@
 """Keeps the draft of a new school year: who leaves, who goes into which class, and who is new.
 
 A ledger accepts no record about the future. So the draft stays on this computer, and each step is signed on
-or after its day. The class register decides what is left to do: whoever has signed a step, it leaves the
+or after its day. The class register decides which steps remain: a step that anybody has signed leaves the
 draft, and a pupil without a step gets a proposed step. So nobody is forgotten, and nobody moves twice.
 """
 
@@ -244,7 +244,7 @@ class Progress:
 
 
 def progress_of(register: Register, draft: YearDraft, today: date) -> dict[str, Progress]:
-    """Return what is left of each step: ``leave``, ``move`` and ``enrol``."""
+    """Return the numbers of due and of later changes for each step: ``leave``, ``move`` and ``enrol``."""
     days: dict[str, list[str]] = {"leave": [], "move": []}
     for pupil in register.pupils.values():
         if step := draft.steps.get(pupil.pseudonym):

@@ -1,6 +1,6 @@
 """Puts a school's lists into the draft of the new school year: the new classes, and the leavers.
 
-A list is taken whole or not at all. Whatever it does not settle is said in a remark.
+A list is taken whole or not at all. Remarks name everything that the list leaves open.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pledger.workspace.register import Register
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListedDraft:
-    """A draft with a list in it, and what a person has to know about the list."""
+    """A draft with a list applied, and the remarks about the list."""
 
     draft: YearDraft
     remarks: Sequence[str]
@@ -140,7 +140,7 @@ def _is_early(draft: YearDraft, day: str) -> bool:
 
 
 class _RowMatcher:
-    """Finds the pupil whom each row of a new class list means. A pupil is given to one row only."""
+    """Finds the pupil for each row of a new class list. No pupil is matched to two rows."""
 
     def __init__(self, draft: YearDraft, pupils: Sequence[Pupil], rows: Sequence[Row]) -> None:
         self._draft, self._rows = draft, rows
@@ -178,7 +178,7 @@ class _RowMatcher:
         return self._draft.steps.get(pupil.pseudonym, Step(pupil.class_name)).class_name
 
     def _called(self, row: Row) -> list[Pupil]:
-        """Return the pupils with a row's name whom no row names by number, and who can reach its class.
+        """Return the pupils with a row's name whom no row names by number, and who can reach the row's class.
 
         Nobody goes back, or skips two levels. With another number, only the planned level shows the pupil.
         """
@@ -196,7 +196,7 @@ class _RowMatcher:
         return [pupil for pupil in self._called(row) if loose(self._next_class(pupil)) == class_name]
 
     def _meant(self, row: Row) -> list[Pupil]:
-        """Return the pupils whom a row may mean. A pupil whom the list has at another level is not meant."""
+        """Return the candidate pupils for a row, except pupils who are listed at another level."""
         if pupil := self._by_number.get(row.cells.get(LOCAL_ID, "")):
             return [pupil]
         level, called = level_of(_class_of(row)), self._called(row)
@@ -204,7 +204,7 @@ class _RowMatcher:
         return self._planned(row) or free or [one for one in called if self._levels[one.pseudonym] == level]
 
     def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
-        """Return why a row cannot be taken as it is; "" if it can. ``pupils`` are those whom it may mean."""
+        """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
         name, local_id, day = (row.cells.get(field, "") for field in ("name", LOCAL_ID, "date"))
         if fault := class_fault(_class_of(row)):
             return fault

@@ -101,7 +101,7 @@ def _values_of(newcomer: Newcomer) -> dict[str, object]:
 
 
 def _fault_of(value: object) -> str:
-    """Return why a value cannot stand in the class register as it is; "" if it can."""
+    """Return why a value cannot be stored unchanged in the class register, or ""."""
     if not isinstance(value, str):
         return Sentence(NO_TEXT, type(value).__name__)
     if not value.strip():

@@ -1,8 +1,8 @@
-"""Writes the model notice: what a school tells a family before it makes the first record about a child.
+"""Writes the model notice: a school's information for a family before the first record about a child.
 
-The text is made from the record schema, so every schema has a notice, and the notice names what the ledger
-really allows. Only the hash of a notice is signed. A later schema, name or version of this program gives
-another text, so the workspace keeps each text whose hash it has signed.
+The text is made from the record schema, so every schema has a notice, and the notice names the records that
+the ledger really allows. Only the hash of a notice is signed. A later schema, name or version of this program
+gives another text, so the workspace keeps the text of each signed hash.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class ModelNotice:
         return _path_of(self.text.encode(), home)
 
     def keep(self, home: Path, shown_on: datetime.date) -> ShownNotice:
-        """Write the text into the workspace ``home``, and return what an enrolment records of it."""
+        """Write the text into the workspace ``home``; return the hash and date for an enrolment."""
         _write(self.text.encode(), home)
         return ShownNotice(text_hash=self.hash, shown_on=shown_on)
 
@@ -146,7 +146,7 @@ def _variant_title(title: str, field: str, values: tuple[str, ...]) -> str:
 
 
 def _line(kind: Kind, title: str, record_schema: RecordSchema, language: Language) -> str:
-    """Return a kind's line in a list: its title, how long it is kept, and the law."""
+    """Return a kind's line in a list: the title, the retention period, and the law."""
     years, months = divmod(kind.retention_months, 12)
     kept = Sentence("{count} year", years, plural="{count} years")
     if months:

@@ -79,7 +79,7 @@ class UnconfirmedRequest:
 
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
     """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
-    `ProblemAnswer` if it is refused."""
+    `ProblemAnswer` on refusal."""
     arguments["pseudonym"] = pupil.pseudonym
     action = OfStaff(name=name, arguments=arguments)
     entered = _parse_answer(session.ask(partial(ask_and_keep, session.store, action, None)))
@@ -286,7 +286,7 @@ def _check_kinds(request: Envelope, record_schema: RecordSchema) -> None:
 
 
 def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
-    """Sign the staff request ``name`` with its arguments, send it to the agency's node, and return the
+    """Sign the staff request ``name`` with ``arguments``, send it to the agency's node, and return the
     answer."""
     return session.ask(lambda asker: ask_staff(name, arguments, asker))
 

@@ -1,7 +1,7 @@
 """Reads a pupil's whole portfolio at the node, and describes records by the school's own ids.
 
-The outbox has only what this key and its colleagues have signed. The node also has the results that
-examination offices and clubs have added. It shows the family who has read them.
+The outbox has only the entries of this key and of colleagues. The node also has the results that
+examination offices and clubs have added. The node shows the family who has read them.
 """
 
 from __future__ import annotations

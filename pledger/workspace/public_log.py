@@ -107,7 +107,7 @@ def read_log(
 
 
 def current_card(state: ChainState) -> Card:
-    """Return the agency's valid card (its public keys and addresses) from the state of its log."""
+    """Return the agency's valid card (public keys and addresses) from the state of the log."""
     assert state.authority.card is not None  # the card contains the key that signed the log
     return state.authority.card.card
 

@@ -1,8 +1,8 @@
-"""Cuts entries and the class register down to what a colleague's grants let her read.
+"""Reduces entries and the class register to the parts that a colleague's grants let her read.
 
-The rule is the node's (`ledger.records.rights.is_readable`). An entry stays provable without some of its
-records, because their hashes stay. Every colleague gets names, classes and the days of coming and leaving,
-without which she can record nothing.
+The rule is the node's (`ledger.records.rights.is_readable`). An entry stays provable without some records,
+because their hashes stay. Every colleague gets names, classes and the days of coming and leaving, without
+which she can record nothing.
 """
 
 from __future__ import annotations

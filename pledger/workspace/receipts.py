@@ -371,8 +371,7 @@ def renew(
 
 
 def _renew_entry(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
-    """Fetch and check an entry's newest receipt, and store it if it proves more. Resend what the node has
-    lost."""
+    """Fetch and check an entry's newest receipt, and store it if stronger. Resend lost data."""
     try:
         receipt, is_missing_bodies = yield from fetch_kept_receipt(stored.entry_id)
     except ProblemAnswer as answer:

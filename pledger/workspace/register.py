@@ -158,13 +158,13 @@ def merge_pupils(
     """Return a copy of the class register with the ``pupils`` of another register merged in, and the ids of
     new pupils.
 
-    By default a known pupil's line stays as it is. With ``theirs`` the line from ``pupils`` replaces the
+    By default a known pupil's line stays unchanged. With ``theirs`` the line from ``pupils`` replaces the
     known line, under the known local id, unless the known line already contains all movements of the new line
     and more, and ``may_shrink`` is false. If the other register says that a pupil left and came back, the
     former line is taken over and the new portfolio gets the local id.
 
-    A new pupil whose local id is taken gets a different local id. Only a person can say whether both are one
-    child.
+    A new pupil whose local id is taken gets a different local id. Only a person can say whether both are the
+    same child.
     """
     by_pseudonym = {pupil.pseudonym: pupil for pupil in register.pupils.values()}
     merged, added = dict(register.pupils), list[str]()

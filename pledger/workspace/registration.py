@@ -19,7 +19,7 @@ def registration(store: SealedStore) -> Organisation:
 
 
 def refresh_registration(session: Session) -> Organisation:
-    """Ask the node for the school's registered name, store it and return it.
+    """Fetch, store and return the school's registered name.
 
     Raises `Unreachable` without an answer, and `ProblemAnswer` if the key has no rights.
     """

@@ -1,7 +1,7 @@
-"""Keeps what staff have signed for families, and sends it again when the node has lost data.
+"""Keeps the requests that staff have signed for families, and resends them when the node has lost data.
 
 Entries come back by `pledger.workspace.receipts`. Forms, further slips and the ends of slips are no entries
-of this workspace: the node writes their records. So each such request is kept here, and the school's slips
+of this workspace: the node writes their records. So each request is kept here, and the school's slips
 wait until the node has them all again (`node.records.restore`). The proofs of finished erasures go back too.
 """
 
@@ -31,10 +31,10 @@ UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
 def ask_and_keep(
     store: SealedStore, action: OfStaff, confirmed: Envelope | None, asker: Asker
 ) -> Procedure[dict[str, Any]]:
-    """Send a request for a family, and keep it unless the node refuses it; return the answer.
+    """Send a request for a family, and keep it unless refused; return the answer.
 
-    ``confirmed`` is the colleague's request if ``action`` confirms it. The request is stored first, because
-    the answer may get lost.
+    ``confirmed`` is the colleague's request that ``action`` confirms, if any. The request is stored first,
+    because the answer may get lost.
     """
     request = sign_as(action, asker)
     own = request.raw, request.signature
@@ -58,7 +58,7 @@ def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
 
 
 def ask_losses(asker: Asker) -> Procedure[LossReport]:
-    """Ask the node whether it has lost data, and what waits at the asker's school."""
+    """Ask the node for the report on lost data and on pending work at the asker's school."""
     return codec.typed(LossReport, (yield from ask_staff("losses", {}, asker)), "losses")
 
 

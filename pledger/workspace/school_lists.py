@@ -1,8 +1,8 @@
-"""Keeps a school's list of subjects, and the marks of its own scale. No node knows these lists.
+"""Keeps a school's list of subjects, and the marks of the school's own scale. No node knows the lists.
 
-A subject has one spelling: if the list has "Maths", a mark in "Mathematics" is refused. A subject that is not
-in the list under any name joins the list when its first mark is signed. A mark of the scale ``own`` must be
-in the list before it is signed.
+A subject has a single spelling: if the list has "Maths", a mark in "Mathematics" is refused. A subject that
+is not in the list under any name joins the list when its first mark is signed. A mark of the scale ``own``
+must be in the list before signing.
 
 Colleagues exchange their lists, and the newest decision about a text counts. If two colleagues have added the
 same subject under two names, the earlier name stays.
@@ -56,7 +56,7 @@ class SchoolLists:
         return self if self.subject(text) else replace(self, subjects=(*self.subjects, text))
 
     def findings(self, fields: Mapping[str, Any]) -> Iterator[Finding]:
-        """Yield what the lists say against the fields of a record. Only marks have such findings."""
+        """Yield the conflicts between a record's fields and the lists. Only marks can conflict."""
         subject = fields.get("subject_title", "")
         if subject and (listed := self.subject(subject)) not in ("", subject):
             message = Sentence("the school calls this subject «{name}»: write it the same way", listed)

@@ -1,9 +1,9 @@
 """Shares a family's records with another agency, and asks other agencies for records that families share.
 
 The staff of the other agency type the number that the family gave them, and the child's node shows the
-records. This computer does not keep the records. It keeps only the day and a hash of the number.
-So it can ask later whether the family has ended the sharing, and can tell the staff to
-destroy their notes.
+records. This computer does not keep the records. Only the day and a hash of the number are stored. So the
+computer can ask later whether the family has ended the sharing, and can tell the staff to destroy their
+notes.
 """
 
 from __future__ import annotations

@@ -193,7 +193,7 @@ def address_for_families(session: Session) -> str:
     """Return the https address of the node, as signed in the agency's newest card.
 
     The address in the workspace is not used. A person typed that address, and it could lead to a false page
-    that stores the family's secrets. Raises `Usage` if there is no such address, or no current card.
+    that stores the family's secrets. Raises `Usage` if there is no https address, or no current card.
     """
     cards, target = session.follow().cards, session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None

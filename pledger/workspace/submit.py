@@ -1,4 +1,4 @@
-"""Signs, stores and sends records, and returns what happened to them."""
+"""Signs, stores and sends records, and returns the outcomes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pledger.workspace.session import Session
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recording:
-    """What happened to some records that were to be signed and sent."""
+    """The result of signing and sending some records."""
 
     outcomes: Sequence[Outcome] = ()
     """The entries that the node has answered."""

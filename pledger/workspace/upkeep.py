@@ -42,7 +42,7 @@ def exchange_with_colleagues(session: Session) -> None:
 
 
 def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tuple[bytes, ProvenPlace]:
-    """Return the id of a record's entry, and what the entry's newest receipt proves. Call `catch_up` first.
+    """Return the id of a record's entry, and the place that its receipt proves. Call `catch_up` first.
 
     ``entry_id`` is the entry in which the record was first signed. A waiting entry is signed again if the
     node has some of its records already. Raises `ListRefused` if the node has refused the entry.
