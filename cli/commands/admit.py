@@ -252,7 +252,7 @@ def _admit_agencies(
     *,
     yes: bool,
 ) -> None:
-    """Show the next roster, have it confirmed, and vote for it with the root key."""
+    """Show the next roster, ask for confirmation, and vote with the root key."""
     plan = admission.plan_admission(config, requests)
     before, draft = plan.ballot.before, plan.ballot.draft
     urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
@@ -286,7 +286,7 @@ def _admit_agencies(
 
 
 def _warnings(plan: admission.AdmissionPlan) -> list[Part]:
-    """Return what a voter should know beside the differences."""
+    """Return the warnings for a voter: votes for a competing draft, and a quorum that needs every agency."""
     draft, lines = plan.ballot.draft, list[Part]()
     if plan.other_voters:
         lines.append(

@@ -1,7 +1,7 @@
-"""``pledger agency``: makes an agency, issues its next card, and changes the passphrases of key files.
+"""``pledger agency``: makes an agency, issues the next card, and changes the passphrases of key files.
 
-A card has new keys, registrars or addresses. The root key signs it. There are three steps, on one machine
-or on three:
+A card has new keys, registrars or addresses. The root key signs the card. There are three steps, on the same
+machine or on separate machines:
 - ``agency card`` makes the new secrets and drafts the card, on the machine with the key files of node and
   registrar.
 - ``agency sign`` signs the draft, on the machine with the root key.

@@ -1,8 +1,8 @@
 """``pledger demo``: shows all functions once, with real nodes and the normal commands.
 
 An agency founds a ledger and admits two more. They record the sample lists. One node is restored from a
-backup and forks its log. The other nodes notice the fork, and the agency repairs the log. A family decides
-about its records. An auditor verifies a dossier and finds a changed byte. ``commands.txt`` lists the
+backup and forks the log. The other nodes notice the fork, and the agency repairs the log. A family decides
+about the child's records. An auditor verifies a dossier and finds a changed byte. ``commands.txt`` lists the
 commands.
 """
 
@@ -411,7 +411,7 @@ def _record_five_years(run: DemoRun) -> int:
 
 
 def _open_portfolio(run: DemoRun) -> dict[str, str]:
-    """Let the sample pupil's family open its three slips. Return the address of its page, and its digits."""
+    """Open the sample pupil's three slips as the family; return the page's address and the digits."""
     digits, slips = draw_digits(os.urandom), []
     for agency in AGENCIES:
         with contextlib.redirect_stderr(io.StringIO()), open_session(Path(f"{agency}-clerk"), None) as clerk:
@@ -443,10 +443,10 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
 
 
 def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
-    """Give a log two histories by running its node from an old backup, then repair the log. Return figures.
+    """Give a log two histories by running the node from an old backup, then repair the log. Return figures.
 
     A second clerk signs in the second history. A key that signs in both histories could not record anything
-    until its workspace is repaired.
+    until the key's workspace is repaired.
     """
     data, backup = run.directory / "district" / "data", run.directory / "backup"
     run.stop("district")
@@ -491,8 +491,8 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
 
 
 def _let_family_decide(run: DemoRun) -> str:
-    """Let a family show its awards to another agency, end this, and ask to erase the awards. Return the
-    address of its page.
+    """Let a family show awards to another agency, end the sharing, and ask to erase the awards. Return the
+    address of the family's page.
 
     The family signs paper forms, and two clerks enter the forms. The second clerk's key was granted in the
     history that was closed, and the grant is also valid in the repaired log.

@@ -135,7 +135,7 @@ def _sign(
     is_asked: bool,
     offline: bool,
 ) -> None:
-    """Check the enrolment of one child at the node, show its values, sign it, and print the result."""
+    """Check the enrolment of a child at the node, show the values, sign, and print the result."""
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=offline, again=True)
     if plan.problems:
         output.show_answer(answer_of(refuse_plan(plan)), enrolled=0)
@@ -180,7 +180,7 @@ def _model_notice(session: Session, *, offline: bool) -> ModelNotice:
 def _notice(
     session: Session, named: str | None, day: datetime.date, *, offline: bool
 ) -> tuple[ShownNotice, Path]:
-    """Return what is recorded of the notice, and its file. A model notice that is new here is printed."""
+    """Return the notice's hash and date, and the notice's file. Print a model notice on first use."""
     if named not in (None, MODEL):
         return ShownNotice(text_hash=hash_file(Path(named)), shown_on=day), Path(named)
     model, home = _model_notice(session, offline=offline), session.workspace.home

@@ -4,7 +4,7 @@ The steps are the same for a fork, a lost or stolen log key, a restored or rebui
 invalid end of the log:
 - ``repair plan`` shows which entries would be kept, moved and rejected, and makes the new keys.
 - ``repair sign`` signs the opening on the machine with the root key, which needs no network.
-- ``repair open`` stores the signed opening where the node reads it at the next start.
+- ``repair open`` stores the signed opening for the node's next start.
 
 The files that pass between the machines contain no secrets. Planning changes only the key files.
 """

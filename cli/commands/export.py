@@ -1,6 +1,6 @@
 """``pledger export`` copies every log into a single file, or into a folder that each run brings up to date.
 
-The command compares the histories that it meets, but does not judge the entries. Readers of the copy do.
+The command compares the histories of all sources, but does not judge the entries. Readers of the copy do.
 """
 
 from __future__ import annotations
@@ -131,14 +131,14 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
 
 
 def _write_dossier(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
-    """Write the logs into one file; return what was written, for ``--json`` and in words."""
+    """Write the logs into a dossier; return a summary for ``--json`` and as a sentence."""
     members = archive.members_of(gathered.source, gathered.ledger_id, gathered.source.branches)
     count = archive.write(Path(target), _with_progress(members, step))
     return {"dossier": target, "files": count}, f"wrote {target}: {count} files of ledger {gathered.ledger}"
 
 
 def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
-    """Copy the files that a folder lacks; return what was written, for ``--json`` and in words.
+    """Copy the files that a folder lacks; return a summary for ``--json`` and as a sentence.
 
     Raise `Rewritten` for a second history, and if an agency's own node has less of its log than the folder.
     """
@@ -212,7 +212,7 @@ def _choose_sources(
 
 
 def _rank(newest: PublishedBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
-    """Return how much of a log the source of its ``newest`` era has. Only its own node has the witnesses."""
+    """Rank a log's source by the size of the ``newest`` era, then fork files, then outside witnesses."""
     fork_files = sum(_count_fork_files(newest.source, origin) for origin in eras)
     return newest.checkpoint.size, fork_files, newest.read(WITNESSED_FILE) is not None
 

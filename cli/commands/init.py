@@ -50,7 +50,7 @@ COUNTRY_OF_LANGUAGE = {"en": "england", "ru": "russia"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _SchoolOptions:
-    """What the user has typed about the first school."""
+    """The command-line options that describe the first school."""
 
     home: Path
     code: str | None
@@ -196,7 +196,7 @@ def _show_plan(plan: AgencyPlan, schema_source: str, clerk: FirstClerk | None) -
 
 
 def _show_ledger(config: Config, clerk: FirstClerk | None, key_files: list[str]) -> None:
-    """Print what was founded, what it cannot do yet, and what to type next."""
+    """Print the new ledger's details, its present limits, and the next commands to type."""
     invitation = invitation_to(config.url, load_rosters(config)[0])
     as_clerk = clerk and say(
         "You are the clerk of {unit} until {day}. A consent on paper needs a second person's key.",

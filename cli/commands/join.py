@@ -156,7 +156,7 @@ def _reconnect(
 
 
 def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:
-    """Print what a workspace is connected to, and the check code if its key waits for rights."""
+    """Print a workspace's ledger and agency, and the check code if the key waits for rights."""
     settings = workspace.settings
     steps = [say("The registrar has given your key its rights. You can begin.")]
     if code is not None:

@@ -1,4 +1,4 @@
-"""``pledger pupils`` and ``pledger kinds``: list what one needs to know in order to append a record."""
+"""``pledger pupils`` and ``pledger kinds``: list the pupils and kinds that a new record can name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``pledger portfolio``: prints or saves records, or prints those that a family of another agency shares."""
+"""``pledger portfolio``: prints or saves records, or prints records shared from another agency."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ def _save_records(session: Session, pupils: list[Pupil], target: Path, topic: st
 
 
 def _show_portfolio(session: Session, pupil: Pupil) -> None:
-    """Print the pupil's records at the node, and those that wait in the outbox."""
+    """Print the pupil's records at the node, and the records that wait in the outbox."""
     if (failed := session.follow().failed) is not None:
         raise failed
     session.screen.tell(*session.look_after().news())
@@ -155,7 +155,7 @@ def _show_portfolio(session: Session, pupil: Pupil) -> None:
 
 
 def _line(record: SignedRecord, record_schema: RecordSchema) -> str:
-    """Return a record's values in the order of its kind. A number is preceded by its label."""
+    """Return a record's values in the order of the kind's fields. Numbers get a label."""
     order = record_schema.kinds[record.kind].fields
     names = (
         name

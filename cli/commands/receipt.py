@@ -1,8 +1,8 @@
 """``pledger outbox wait``: waits until a quorum of agencies has cosigned a checkpoint that covers an entry.
 
-All keys are proven from the ledger id: it proves the rosters, the rosters have the root keys, the root keys
-sign the cards, and the cards have the keys of the log and the witnesses. So the command needs no workspace
-and no secret, and trusts no node.
+All keys are proven from the ledger id: the id proves the rosters, the rosters have the root keys, the root
+keys sign the cards, and the cards have the keys of the log and the witnesses. So the command needs no
+workspace and no secret, and trusts no node.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ COMMANDS = [wait]
 
 
 def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
-    """Fetch an entry's newest receipt; return its place in the log and who has cosigned it.
+    """Fetch an entry's newest receipt; return the proven place in the log, with the cosigners.
 
     The agencies' keys are read each time, because the log may be repaired meanwhile.
     """

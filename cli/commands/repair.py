@@ -1,8 +1,8 @@
 """``pledger repair``: lists and explains the forks that a node knows, and exports their evidence.
 
 A fork accuses a key, not a person: a cloned machine and a thief look the same. Evidence has less than 4 KiB
-and no personal data, and only the public keys of the ledger are needed to check it. So it can be sent by
-letter.
+and no personal data, and only the public keys of the ledger are needed for the check. So evidence can be sent
+by letter.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ def _find_fork(log: str, known: Sequence[ForkReport]) -> ForkReport:
 
 
 def _describe_fork(report: ForkReport) -> Iterator[Part]:
-    """Yield lines and a table that explain a forked log to operators: evidence, branches, and what to do."""
+    """Yield lines and a table that explain a forked log to operators: evidence, branches, and next steps."""
     for fork in map(parse_evidence, report.evidence[:1]):
         yield f"{report.origin} has forked: {explanation(fork)}"
         yield "  it accuses a key, not a person: a cloned or restored machine and a thief look the same"

@@ -385,7 +385,7 @@ def _votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
 
 
 def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
-    """Return the lines that say what to do after ``roster finish``."""
+    """Return the lines with the next steps after ``roster finish``."""
     ledger_id = f"  ledger id {plan.ledger_id.hex()}"
     if plan.is_new:
         return [

@@ -2,7 +2,7 @@
 
 ``pledger staff backup`` and ``restore``: save the workspace in a file, and put it back.
 
-``pledger staff lost``: says what to do after a forgotten passphrase or a stolen computer.
+``pledger staff lost``: lists the steps after a forgotten passphrase or a stolen computer.
 
 Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
 The key is revoked forever, and a new key is granted. Entries from before the loss stay valid; entries after a
@@ -10,9 +10,9 @@ certain place in the log are marked as suspect. A colleague's computer gives bac
 
 ``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
 
-The command reads only the public log, and opens no record of a child. An entry shows its key and the number
-of its records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So the
-result is an estimate, and says nothing about a pupil, class or mark.
+The command reads only the public log, and opens no record of a child. An entry shows the author's key and the
+number of records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So
+the result is an estimate, and says nothing about a pupil, class or mark.
 
 The registrar's commands import ``node.admin`` when they run, so that the commands of staff load no server
 code.
@@ -619,8 +619,10 @@ def recorded_command(
 
 
 def _state(count: int, before: int) -> Sentence:
-    """Rate a school's progress as "recorded", "in part" or "nothing yet", by comparing its ``count`` of
-    records in a period with its count ``before``, in an earlier period."""
+    """Rate a school's progress as "recorded", "in part" or "nothing yet".
+
+    Compares the ``count`` of records in a period with the count ``before``, from an earlier period.
+    """
     if not count:
         return Sentence("nothing yet")
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")

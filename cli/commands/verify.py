@@ -187,7 +187,7 @@ def _verify_single(
 
 
 def _show_file(target: str, what: str, *notes: str) -> None:
-    """Print that a file is valid, and what it is."""
+    """Print that a file is valid, with the description ``what`` and the notes."""
     verdict = say_word("verdict", "verified").upper()
     value = {"verdict": "verified", "file": target, "what": translated(what), "notes": notes}
     output.show(value, f"{verdict}: {target}", translated(what), *notes)
@@ -200,7 +200,7 @@ def _show_verdict(
     outcome: AuditOutcome | None = None,
     notes: Sequence[str] = (),
 ) -> None:
-    """Print a report with its limits, and end the program with the exit code for its verdict.
+    """Print a report with its limits, and exit with the verdict's exit code.
 
     ``outcome`` is None for the report on a single proof.
     """
@@ -217,7 +217,7 @@ def _show_verdict(
 def _read_single(target: str) -> bytes | None:
     """Return the content of a single file, such as a proof; None for a whole ledger.
 
-    With "-" the file comes from standard input, so the pupil's data in it need not be stored on a disk.
+    With "-" the file comes from standard input, so a pupil's data need not be stored on a disk.
     """
     if target == "-":
         data = sys.stdin.buffer.read(FILE_BYTES_MAX + 1)

@@ -1,6 +1,6 @@
 """Saves the records of a class, a pupil, a signed list or the school as a file, and lists earlier downloads.
 
-The name of a file names no pupil, because browsers keep it in their history.
+The name of a file names no pupil, because browsers keep file names in their history.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ def download_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answ
 
 
 def download_school(office: Office, sent: PageRequest) -> Answer:
-    """Save all records on this computer, also those of pupils who have left."""
+    """Save all records on this computer, including the records of pupils who have left."""
     return _download(
         office, sent, "school", lambda seen: records_of_pupils(seen, in_order(seen.register.pupils.values()))
     )
@@ -89,7 +89,7 @@ def _address_of(note: DownloadNote) -> str:
 
 
 def show_downloads(office: Office, sent: PageRequest) -> Answer:
-    """Show the files that were downloaded, those with erased records first."""
+    """Show the downloaded files. Files with erased records come first."""
     notes = sorted(office.seen().downloads, key=lambda note: (note.has_erased, note.day), reverse=True)
     return Page(template="downloads.html", values={"notes": [(note, _address_of(note)) for note in notes]})
 

@@ -49,7 +49,7 @@ def draw(template: str, values: Mapping[str, Any]) -> str:
 def without_commands(text: str) -> str:
     """Return a text without the parts that only make sense in a terminal: commands, hashes and codes.
 
-    The library's terms become those of the pages.
+    The library's terms are replaced by the pages' terms.
     """
     parts = _ENDS.split(_ASIDE.sub("", _CODED.sub("", translated(text))))
     kept = " ".join(part for part in parts if not _TYPED.search(part)).rstrip(" ;:,")

@@ -174,7 +174,7 @@ def other_faults(fields: Iterable[Field], error: ListRefused) -> list[str]:
 
 
 def value_said(name: str, fields: Mapping[str, Any]) -> str:
-    """Return the value of a record's field as people read it; "" if the record does not have the field."""
+    """Return the value of a record's field in readable form; "" if the record does not have the field."""
     value = fields.get(name, "")
     return day(value) if value and name in _date_fields() else value_text(name, value, fields)
 

@@ -171,7 +171,7 @@ def _sheet_row(
     question: str,
     child: ListedChild | None,
 ) -> SheetRow:
-    """Build a row of the preview: its cells with their verdicts, and what becomes of the row."""
+    """Build a row of the preview: the cells with their verdicts, and the row's outcome."""
     layout, grid, why = table.layout, table.layout.grid, table.left_out.get(row, "")
     sort = _ROW_SORTS.get(why, "out")
     if sort == "title":

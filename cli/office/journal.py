@@ -1,4 +1,4 @@
-"""Lists what the feeds from the school's journal have left to a person, and takes the clerk's decisions."""
+"""Lists the open cases of the feeds from the school's journal, and takes the clerk's decisions."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownFeedCase:
-    """A case in words. Pupil and record are as this computer has them, whatever the feed says."""
+    """A case in words. Pupil and record come from this computer's data, not from the feed."""
 
     name: str
     source: str
@@ -125,7 +125,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
 
 
 def decide(office: Office, sent: PageRequest) -> Answer:
-    """Let the ledger follow the journal in the ticked cases, or leave it as it is."""
+    """Let the ledger follow the journal in the ticked cases, or leave the ledger unchanged."""
     choice, _, which = sent.text("do").partition(":")
     names = sent.text("listed").split() if which.startswith("all") else sent.texts("case")
     if not names:

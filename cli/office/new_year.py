@@ -112,7 +112,7 @@ def _page(
 
 
 def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
-    """Return those of ``pupils`` whom the new class list lacks, and who do not leave."""
+    """Return the ``pupils`` who are missing from the new class list and are not leaving."""
     return [
         pupil
         for pupil in pupils
@@ -172,8 +172,10 @@ def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> Yea
 
 
 def _typed_step(sent: PageRequest, address: str, shown: Step) -> Step:
-    """Return the step in a row of the form. If the row has a class and a way of leaving, the new one
-    counts."""
+    """Return the step in a row of the form.
+
+    If the row has a class and a way of leaving, the changed field counts.
+    """
     class_name, exit_type = clean(sent.text(f"to-{address}")), sent.text(f"exit-{address}")
     own_day = sent.text(f"day-{address}")
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
@@ -212,7 +214,7 @@ def check_step(office: Office, sent: PageRequest) -> Answer:
 def _propose_steps(
     office: Office, session: Session, shown: ProposalTexts, year: YearDraft, *, are_leaving: bool
 ) -> Page:
-    """Propose the records of the leavers, or those of the pupils who stay, as far as their day has come."""
+    """Propose the records that are due, either for the leavers or for the pupils who stay."""
     pairs = [
         (pupil, step)
         for pupil, step in _with_steps(session.register, year)
@@ -303,7 +305,7 @@ def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
 
 
 def _then_storing(office: Office, sign: Callable[[Session], Recording]) -> Callable[[Session], Recording]:
-    """Return a function that signs, and stores what is left of the draft."""
+    """Return a function that signs, and then stores the remaining steps of the draft."""
 
     def finish(session: Session) -> Recording:
         """Sign, and forget the signed steps, so that a later change of name or class cannot revive them."""

@@ -69,7 +69,7 @@ def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
 
 
 def _mark_in(record: Record, other: str | None = None) -> str:
-    """Return the mark of a record in words; "" if it has none. ``other`` replaces the recorded mark."""
+    """Return the mark of a record in words; "" without a mark. ``other`` replaces the recorded mark."""
     if "value" not in record.fields:
         return ""
     return mark_text(record.fields if other is None else {**record.fields, "value": other})

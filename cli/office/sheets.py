@@ -97,7 +97,8 @@ class PrintedSheet:
 def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedSheet:
     """Build the printed page with the secret code by which a family opens a child's records.
 
-    The upper half is a letter. The lower half has the code and the boxes for digits, and the family keeps it.
+    The upper half is a letter. The lower half has the code and the boxes for digits, and the family keeps
+    that half.
     """
     last_day = f"31.08.{school_year(today)[-4:]}"
     code = (CODE[0], Sentence(CODE[1], last_day))

@@ -142,7 +142,7 @@ def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]
 
 
 def _propose_marks(office: Office, column: MarkColumn, session: Session) -> Page:
-    """Propose all new and changed marks under one signature, or show the column again with its errors."""
+    """Propose all new and changed marks under one signature, or show the column again with the errors."""
     changed = [cell for cell in column.cells if cell.typed != cell.was]
     new = [(cell.pupil, column.fields(cell.typed)) for cell in changed if cell.typed and not cell.recorded]
     listed = check_typed(session, MARKS, new, column.title)
@@ -210,7 +210,7 @@ def _propose_list(
 
 
 def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
-    """Return each text once, after the names of the pupils whom it is about."""
+    """Return each text once, after the names of the pupils concerned."""
     names = dict[str, list[str]]()
     for pupil, text in findings:
         names.setdefault(text, []).append(pupil.name)

@@ -1,4 +1,4 @@
-"""Puts the problems of records into words, and adds what a member of staff can type about them."""
+"""Puts the problems of records into words, and adds the commands or options that resolve them."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def advice_on(reason: str) -> str:
 
 
 def problem_text(problem: CellProblem) -> str:
-    """Return a problem in the current language: the reason, the record that exists, and what to do."""
+    """Return a problem in the current language: the reason, the existing record, and advice."""
     text, existing = reason_text(problem), problem.existing
     if existing is not None and problem.code in RULES:
         text = say("{text} (recorded as {record})", text, existing.hash.hex()[:16])
@@ -81,7 +81,7 @@ def problem_text(problem: CellProblem) -> str:
 
 
 def reason_text(problem: CellProblem) -> str:
-    """Return what is wrong, behind the name of the rule if a rule of the ledger is broken."""
+    """Return a problem's reason, prefixed with the rule's name if a rule of the ledger is broken."""
     text = translated_under(problem.code, problem.text)
     mark = f"{problem.code}: "
     return mark + text.removeprefix(mark) if problem.code in RULES else text

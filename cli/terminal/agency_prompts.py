@@ -41,7 +41,7 @@ def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
 
 
 def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
-    """Return the passphrase of a node's keys: from the file, as it is stored, or as `take_passphrase` does.
+    """Return the passphrase of a node's keys: from the file, the stored passphrase, or `take_passphrase`.
 
     The stored passphrase comes before the environment, which may hold the passphrase of a staff key.
     """

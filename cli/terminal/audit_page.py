@@ -1,4 +1,4 @@
-"""Draws the report that an auditor files: one printable page without scripts, which needs no other file."""
+"""Draws the report that an auditor files: a self-contained, printable page without scripts."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def draw_report(
 ) -> bytes:
     """Return the page about the ledger at ``place``, in the current language.
 
-    ``limits`` say what the user's starting point does not prove.
+    ``limits`` are the caveats of the user's trust anchor.
     """
     audit = outcome.audit
     titles = {agency: title for roster in audit.rosters for agency, title in roster.titles.items()}

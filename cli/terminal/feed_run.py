@@ -1,4 +1,4 @@
-"""Runs ``pledger import --unattended``, and reports it. A timer keeps the report, so it names no pupil."""
+"""Runs ``pledger import --unattended``. The report names no pupil, because a timer stores it."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def take_source(options: ImportOptions, name: str) -> FeedSource:
 
 
 def run_and_report(session: Session, source: FeedSource, confirmed: int | None, *, dry_run: bool) -> None:
-    """Run the feed, print what has happened, and end the command."""
+    """Run the feed, print the report, and end the command."""
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]
     code = output.REFUSED if run.is_held else output.INCOMPLETE if run.cases else output.DONE

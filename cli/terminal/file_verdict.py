@@ -1,6 +1,7 @@
 """The part of ``pledger verify`` for the files of operators: rosters, signed cards, keys, drafts and backups.
 
-A file that public keys cannot judge gets no verdict. The error says what the file is, and what checks it.
+A file that public keys cannot judge gets no verdict. The error names the type of the file, and the way to
+check it.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ def is_key_file(data: bytes) -> bool:
 
 
 def key_file_text(path: Path) -> str:
-    """Say what a key file holds; raise `LedgerError` if the file is damaged."""
+    """Describe a key file's owner and keys; raise `LedgerError` if the file is damaged."""
     public = read_public_keys(path)
     return Sentence(
         "an undamaged key file of {name}, with the keys: {keys}. Only its passphrase can show that it is no "

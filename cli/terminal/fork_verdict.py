@@ -1,4 +1,4 @@
-"""The part of ``pledger verify`` that checks the evidence of a fork, and the words for what it proves."""
+"""The part of ``pledger verify`` that checks and explains the evidence of a fork."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PROVES = {
 
 
 def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
-    """Check the evidence of a fork with the agencies' keys at ``keys``, and print what it proves."""
+    """Check the evidence of a fork with the agencies' keys at ``keys``, and print the verdict."""
     fork = check_evidence(raw, suspects_of(keys, ledger_id, parse_evidence(raw).origin))
     output.show(
         {"verdict": "proven", "bytes": len(raw), **fork_value(fork)},
@@ -61,7 +61,7 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
 
 
 def explanation(fork: Fork) -> str:
-    """Return a sentence that says what the evidence of a fork proves."""
+    """Return a sentence that explains the proven fork."""
     return _PROVES[fork.kind].format(index=fork.index, origin=fork.origin)
 
 

@@ -1,4 +1,4 @@
-"""Imports a file in the terminal: asks what the file does not say, shows the records, and signs them."""
+"""Imports a file in the terminal: asks for missing facts, shows the records, and signs them."""
 
 from __future__ import annotations
 
@@ -277,7 +277,7 @@ def _parse_answers(assignments: Sequence[str], file: FileSheets, school: SchoolD
 
 
 def _about(name: str, typed: str, file: FileSheets) -> str:
-    """Return what an option is about. A place without a sheet is in the first, and a sheet may be named.
+    """Return the scope of an option's answer. A place may name a sheet; the default is the first sheet.
 
     A bare ``7`` or ``A`` is a word of the file after ``value:`` and ``rows:``, or if no column has this name.
     """
@@ -300,7 +300,7 @@ def _about(name: str, typed: str, file: FileSheets) -> str:
 
 
 def _only_sheet(name: str, file: FileSheets) -> Answers:
-    """Return the answers that leave out all sheets but the one with this name; none without a name."""
+    """Return the answers that leave out every sheet except ``name``; no answers without a name."""
     names = [sheet.name for sheet in file.sheets]
     if name and name not in names:
         raise Usage(
@@ -331,7 +331,7 @@ def read_input(path: Path) -> bytes:
 
 
 def read_saved(path: Path) -> SavedReading:
-    """Read what ``--save-reading`` wrote. Raises `Usage` for any other file."""
+    """Read a file written by ``--save-reading``. Raises `Usage` for any other file."""
     if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
         raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
     return saved

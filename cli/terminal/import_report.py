@@ -52,7 +52,7 @@ def rows_text(layout: Layout) -> str:
 
 
 def column_text(column: Column) -> str:
-    """Return how the import uses a column: its meaning and facts, or why it is left out."""
+    """Return how the import uses a column: the meaning and facts, or the reason for skipping it."""
     if not column.meaning:
         return say("asked about") if column.is_asked else say("not taken: {why}", translated(column.why))
     facts = (value_text(name, text, {}) for name, text in column.facts.items())
@@ -70,7 +70,7 @@ def left_out_lines(account: Account) -> Iterator[str]:
 
 
 def value_lines(preview: Preview) -> Iterator[str]:
-    """Yield a line for each field that will be signed, with all its values, also those that are defaults."""
+    """Yield a line for each field that will be signed, with all values, including defaults."""
     for name, counts in preview.values.items():
         if name not in _UNSHOWN:
             texts = (
@@ -88,7 +88,7 @@ def _in_order(value: object) -> tuple[int, str]:
 
 
 def records_table(preview: Preview) -> Table:
-    """Return each record that will be signed, with its cell, its pupil, and the fields that differ."""
+    """Return each record that will be signed, with the cell, the pupil, and the fields that differ."""
     drafts = [draft for draft in (preview.plan.drafts if preview.plan else ()) if draft.kind != "notice"]
     names = [
         name for name, counts in preview.values.items() if len(counts) > 1 or counts.total() < len(drafts)

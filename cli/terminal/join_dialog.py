@@ -54,7 +54,7 @@ class JoinOptions:
 
 
 def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admission: JoinOptions) -> None:
-    """Make an agency, unless an earlier call has made it; ask to be admitted; then open its log."""
+    """Create an agency or resume an earlier attempt, ask for admission, then open the log."""
     directory = options.directory
     if setup.is_begun(directory):
         ledger, made = _resume(invitation, options), None
@@ -82,7 +82,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
 def join_as_recovery_holder(
     invitation: Invitation, options: AgencyOptions, passphrase_file: Path | None
 ) -> None:
-    """Make a recovery key, unless an earlier call has made it, and offer it to the ledger."""
+    """Create a recovery key if the file does not exist yet, and offer the key to the ledger."""
     ledger = joining.look_at_ledger(invitation)
     path = (options.keys_to or Path()) / f"{ledger.rosters[0].ledger}-{RECOVERY}.key"
     take = partial(
@@ -139,7 +139,7 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
 def _accept(
     config: Config, ledger: InvitedLedger, admission: JoinOptions, unlock: Callable[[], RootKey]
 ) -> None:
-    """Show what the agencies have voted for, have it confirmed, and open the agency's log."""
+    """Show the roster that the agencies voted for, ask for confirmation, and open the agency's log."""
     newest = ledger.rosters[-1]
     changes = [line for pair in joining.unseen_versions(config, ledger) for line in describe_changes(*pair)]
     output.remark_parts(*changes, members_table(newest))

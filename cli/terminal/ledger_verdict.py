@@ -1,4 +1,4 @@
-"""Verifies a whole ledger for ``pledger verify``, with what its options demand beyond the files."""
+"""Verifies a whole ledger for ``pledger verify``, including the extra requirements set by options."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ FORK_RULES = frozenset({"log.forked", "log.rewritten"})
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Demands:
-    """What a ledger must meet besides being valid."""
+    """The requirements on a ledger beyond validity: a level, an earlier copy, outside witnesses."""
 
     level: Level
     since: str | None = None
@@ -86,7 +86,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
 
 
 def meaning_of(report: Report) -> str:
-    """Return what the verdict on a whole ledger means, for somebody who knows nothing of logs."""
+    """Explain the verdict on a whole ledger for somebody who knows nothing of logs."""
     if any(problem.code in FORK_RULES for problem in report.problems):
         return say("An agency has signed two different histories of its log: see the problems.")
     return translated(_MEANINGS[report.verdict])
@@ -98,7 +98,7 @@ def fault_of(rule: str, fault: str) -> str:
 
 
 def explain(audit: Audit) -> list[str]:
-    """Return what the numbers in the table of logs mean."""
+    """Return sentences that explain the numbers in the table of logs."""
     report = audit.report
     if not report.logs:
         return []

@@ -40,8 +40,7 @@ class AgencyOptions:
 
 
 def ask_name(question: str, code: str | None, title: str | None, default: str) -> tuple[str, str]:
-    """Return the code and the title of an agency or a school. Each is made from the other, if it is
-    missing."""
+    """Return the code and the title of an agency or a school. If only one is given, the other is derived."""
     if code is None and title is None:
         title = output.ask_line(question, default)
     if code is None:
@@ -87,7 +86,7 @@ def check_same_agency(options: AgencyOptions, config: Config) -> None:
 
 
 def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str]) -> AgencyPlan:
-    """Ask for what is missing, and return the checked settings of an agency. Changes nothing."""
+    """Ask for missing values, and return the checked settings of an agency. Changes nothing."""
     question = say("Name of the agency that runs the node")
     agency, title = ask_name(question, options.agency, options.agency_title, say("Education authority"))
     url = options.url or free_loopback_url()
@@ -161,7 +160,7 @@ def sheet_of(directory: Path) -> str | None:
 
 
 def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
-    """Yield what the operator has to do with the sheet of passphrases, and with the offline keys."""
+    """Yield instructions for the operator about the sheet of passphrases and the offline keys."""
     if sheet := sheet_of(directory):
         yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
     for path in map(Path, key_files):

@@ -1,4 +1,4 @@
-"""Puts into words and JSON what the check of a list has found, before anything is signed."""
+"""Formats the findings of a list's check as text and JSON, before anything is signed."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def refusal_parts(plan: ListPlan) -> Iterator[Part]:
 
 
 def is_shown(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
-    """Show the records and ask whether to sign them; raise `Undone` on no. Return whether it was asked.
+    """Show the records and ask whether to sign them; raise `Undone` on no. Return whether the user was asked.
 
     Without a terminal, ``--yes`` is necessary if there is something to sign. So a nightly script must state
     that it signs, and a script that repeats a list needs no answer.

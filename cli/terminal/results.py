@@ -1,4 +1,4 @@
-"""Puts into words and JSON what happened to signed records."""
+"""Formats the outcomes of signed records as text and JSON."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from pledger.i18n import say
 
 
 def describe_changes(previous: Roster, roster: Roster) -> list[str]:
-    """Return a line for each difference from the version before, and then what the gravest of them mean."""
+    """Return a line for each difference from the version before, then explanations of the gravest changes."""
     lines = [f"differences from version {previous.version}:"]
     lines += [f"  {_difference_text(difference)}" for difference in differences(previous, roster)]
     lines += [f"{name} joins" for name in roster.agencies if name not in previous.agencies]

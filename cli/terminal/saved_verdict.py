@@ -42,7 +42,7 @@ def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> 
 
 
 def _without_wrapping(name: str, data: bytes) -> bytes:
-    """Return a saved file as it is, and a proof without the JSON around it."""
+    """Return a saved file unchanged, and a proof without the JSON wrapper."""
     proof, award = parse_award(data) if is_award(data) else (data, None)
     if award is not None:
         raise Usage("{path} is an award: check it with pledger verify", name)

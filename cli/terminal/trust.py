@@ -1,4 +1,4 @@
-"""Finds what ``pledger verify`` starts from: a ledger id, an invitation, or the ledger of this computer."""
+"""Finds the trust anchor of ``pledger verify``: a ledger id, an invitation, or this computer's ledger."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ may choose minutes."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrustAnchor:
-    """What the user believes before anything is read."""
+    """The ledger id that the user trusts before anything is read, and the id's source."""
 
     ledger_id: bytes
     invitation: Invitation | None = None
@@ -66,7 +66,7 @@ class TrustAnchor:
         return with_problem(report, "roster.chain", OTHER_HISTORY)
 
     def limits(self, founders: int = 0) -> Iterator[str]:
-        """Yield what a verdict from this starting point does not prove, for a ledger of so many founders."""
+        """Yield the caveats of a verdict from this trust anchor. ``founders`` counts the first agencies."""
         if self.own_folder is not None:
             yield say(
                 "The ledger id comes from {path}. An auditor must get it from elsewhere: as an invitation "
