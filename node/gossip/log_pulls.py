@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 
 from ledger.errors import (
     LedgerError,
@@ -237,7 +238,7 @@ class LogPulls:
     async def _check_fork(self, agency: str, origin: Origin) -> int:
         """Fetch a history that differs from the copy; return 1 for a new fork, 0 for a known one, else -1."""
         if await self._fork_pulls.fetch_branch(lambda work: self._client.drive(agency, work), origin):
-            jsonlog.event("fork.found", origin=str(origin), agency=agency)
+            jsonlog.event("fork.found", level=logging.WARNING, origin=str(origin), agency=agency)
             return 1
         return 0 if await self._env.run_in_db_thread(self._replicas.forks.is_forked, origin) else -1
 
@@ -273,7 +274,7 @@ class LogPulls:
             asyncio.get_running_loop().call_later(pause_s, self._ask_about_fork, agency, origin)
             return
         if await self._fork_pulls.fetch_forks(lambda work: self._client.drive(agency, work), origin):
-            jsonlog.event("fork.took", origin=str(origin), agency=agency)
+            jsonlog.event("fork.took", level=logging.WARNING, origin=str(origin), agency=agency)
         is_held = await self._env.run_in_db_thread(self._stores.histories.holding, origin, row.size, row.root)
         if replica is None or is_held is not None:
             self._forks_seen[agency, origin] = row.fork_mark  # else a branch may need missing leaves

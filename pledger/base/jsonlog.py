@@ -11,6 +11,8 @@ import logging
 from datetime import UTC, datetime
 from typing import Any
 
+from pledger.base.system import is_background_job
+
 _logger = logging.getLogger("pledger")
 _logger.addHandler(logging.NullHandler())  # a command that runs a node for a moment shows no events
 
@@ -36,8 +38,9 @@ def json_bytes(value: object) -> bytes:
 
 
 def start() -> None:
-    """Write all later events to standard error."""
+    """Write all later events to standard error; only warnings and errors while in a terminal's background."""
     handler = logging.StreamHandler()
+    handler.addFilter(lambda record: record.levelno >= logging.WARNING or not is_background_job())
     handler.setFormatter(_JsonLines())
     _logger.handlers = [handler]
     _logger.setLevel(logging.INFO)

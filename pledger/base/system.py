@@ -54,6 +54,7 @@ CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os
 _COUNTING = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", 0))
 """Clock that also counts while the machine sleeps. Linux's monotonic clock, which the event loop uses, does
 not."""
+_STANDARD_ERROR = 2
 _NOBODY = 65534
 _PR_SET_DUMPABLE = 4
 """Constant from ``linux/prctl.h``."""
@@ -300,6 +301,14 @@ def has_colours() -> bool:
     Older terminals of Windows print them.
     """
     return sys.platform != "win32"
+
+
+def is_background_job() -> bool:
+    """Return whether standard error is a terminal at which the user is working with another program."""
+    if sys.platform != "win32":
+        with contextlib.suppress(OSError):  # a file, a pipe, or the terminal of another session
+            return os.tcgetpgrp(_STANDARD_ERROR) != os.getpgrp()
+    return False
 
 
 def as_typed(words: Sequence[str]) -> str:

@@ -60,6 +60,7 @@ def test_a_newcomer_gets_from_nothing_to_a_verified_entry(
         start_s = time.monotonic()
         screens = [person.follow(shell, line) for line in FIVE.splitlines()]
         print(*screens, f"five commands: {time.monotonic() - start_s:.1f} s", sep="\n")  # noqa: T201
+        assert '"level": "info"' not in "".join(screens), "the node in the background keeps quiet"
         assert NAMES[language][1] in screens[2], "the model notice has the school's name"
         assert VERIFIED[language] in screens[4] and "pledger invite" in screens[4]
         [index] = re.findall(r"[0-9a-f]{16}\D+(\d+), \w+ [0-9a-f]{16}", screens[3])
