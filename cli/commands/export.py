@@ -40,6 +40,7 @@ from pledger.dossier.publishing import publish
 from pledger.dossier.sources import HttpSource, branches_in
 from pledger.errors import Rewritten
 from pledger.i18n import say
+from pledger.protocol.invitation import is_invitation, parse_invitation
 from pledger.workspace.public_log import ask_agency
 
 
@@ -96,7 +97,7 @@ class _GatheredLogs:
     type=ADDRESS,
     multiple=True,
     required=True,
-    help="A node (or directory, dossier, URL) to copy.",
+    help="A node (or invitation, directory, dossier, URL) to copy.",
 )
 @click.option(
     "-o",
@@ -159,7 +160,12 @@ def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple
 
 @contextlib.contextmanager
 def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_GatheredLogs]:
-    """Open the nodes or folders at ``urls``; yield a combined source with the longest copy of each log."""
+    """Open the nodes or folders at ``urls``; yield a combined source with the longest copy of each log.
+
+    An invitation stands for its node. Raise `VerificationError` if the rosters do not fit an invitation.
+    """
+    invitations = {url: parse_invitation(url) for url in urls if is_invitation(url)}
+    urls = [invitations[url].url if url in invitations else url for url in urls]
     with contextlib.ExitStack() as stack:
         sources = [stack.enter_context(open_source(url)) for url in urls]
         roster_bytes = read_file(sources[0], RosterPath(1, is_note=False))
@@ -167,6 +173,8 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gat
             raise MissingData("{urls} has no roster/1.json: it is not a pledger node", urls[0])
         roster = parse_roster(roster_bytes)
         versions, _ = read_rosters(sources[0], ledger_id or roster.hash)
+        for invitation in invitations.values():
+            invitation.check_rosters(versions or [roster])
         for source in sources[1:]:
             _check_same_rosters(versions, read_rosters(source, roster.hash)[0])
         names = dict.fromkeys(

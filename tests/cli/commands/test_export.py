@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from ledger.log.state import head_of
+from pledger.protocol.invitation import Invitation
 from tests.ledger.verify.test_agency import tree
+from tests.support.agencies import Nodes, found_agencies
 from tests.support.forked_logs import cut, forked, reopened
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
@@ -60,3 +63,17 @@ def test_a_mirror_that_is_behind_is_named_and_no_fault(tmp_path: Path) -> None:
     say("export", "--from", folder_with(longer, tmp_path / "longer"), "-o", tmp_path / "copy")
     answer = ask("export", "--from", folder_with(shorter, tmp_path / "shorter"), "-o", tmp_path / "copy")
     assert answer["behind"] == ["test/district/1"]
+
+
+@pytest.mark.slow
+def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Nodes) -> None:
+    agency = found_agencies(tmp_path, ["district"])["district"]
+    nodes.start(agency)
+    ledger_id = bytes.fromhex(ask("node", "status", "--url", agency.url)["ledger_id"])
+    invitation = Invitation(url=agency.url, ledger_id=ledger_id, roster_hash=ledger_id)
+    dossier = tmp_path / "dossier.zip"
+    for false in (replace(invitation, ledger_id=bytes(32)), replace(invitation, roster_hash=bytes(32))):
+        assert "the invitation names" in say("export", "--from", false, "-o", dossier, code=1)
+    assert not dossier.exists()
+    say("export", "--from", invitation, "-o", dossier)
+    assert ask("verify", dossier, "--ledger", invitation)["verdict"] == "verified"
