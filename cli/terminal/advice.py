@@ -128,8 +128,8 @@ def worded(problem: CellProblem) -> CellProblem:
 
 
 def cell_problem(problem: CellProblem) -> dict[str, Any]:
-    """Return a problem as a JSON value: place, value, translated message, code, and the record that
-    exists."""
+    """Return a problem as a JSON value: place, value, translated message, code, the record that
+    exists, and the command that corrects that record."""
     return {
         "file": problem.file,
         "row": problem.row,
@@ -139,4 +139,5 @@ def cell_problem(problem: CellProblem) -> dict[str, Any]:
         "cell": problem.cell,
         "code": problem.code,
         "existing": problem.existing.hash.hex() if problem.existing else None,
+        "command": correction_command(problem),
     }

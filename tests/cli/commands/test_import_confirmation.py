@@ -88,6 +88,14 @@ def test_a_changed_grade_refuses_the_list_with_the_command_to_type(clerk: Clerk)
     assert (value["recorded"], value["already_recorded"]) == (1, 1)
 
 
+def test_the_command_for_a_conflict_has_a_line_of_its_own(clerk: Clerk) -> None:
+    clerk.type(*marks(clerk, FIVE), "--yes")
+    told = clerk.type(*marks(clerk, FIVE.replace(";5;", ";3;")), "--yes", code=4).stderr
+    [command] = [line for line in told.splitlines() if "pledger correct " in line]
+    assert command.startswith("pledger correct ")
+    assert clerk.ask(*command.split()[1:], "--yes")["recorded"] == 1
+
+
 def test_with_skip_bad_the_conflict_is_told_and_the_rest_signed(clerk: Clerk) -> None:
     clerk.type(*marks(clerk, FIVE), "--yes")
     result = clerk.type(*marks(clerk, FIVE.replace(";5;", ";3;"), NEW), "--skip-bad", answer="y\n", code=3)

@@ -115,7 +115,12 @@ def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
         assert part in result.stderr
     value = json.loads(run(group_raising(ListRefused([PROBLEM])), "fail", "--json").stdout)
     place = {"file": "list.csv", "row": 3, "column": "value", "cell": ""}
-    said = {"text": "it must be one of 2, 3, 4, 5", "code": "field.invalid", "existing": None}
+    said = {
+        "text": "it must be one of 2, 3, 4, 5",
+        "code": "field.invalid",
+        "existing": None,
+        "command": None,
+    }
     assert value["problems"] == [place | {"value": "6"} | said]
 
 
