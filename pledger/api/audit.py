@@ -27,8 +27,8 @@ def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "le
         if report.verdict != "verified":
             alert([problem.text for problem in report.problems])
     """
-    if not re.fullmatch("[0-9a-f]{64}", ledger_id):
+    if not (isinstance(ledger_id, str) and re.fullmatch("[0-9a-f]{64}", ledger_id)):
         raise Usage("{text} must be 32 bytes in hex", repr(ledger_id))
     if level not in get_args(Level):
         raise Usage("{name} must be {form}", "level", " | ".join(get_args(Level)))
-    return verify_place(os.fspath(source), bytes.fromhex(ledger_id), level)
+    return verify_place(os.path.expanduser(source), bytes.fromhex(ledger_id), level)

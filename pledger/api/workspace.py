@@ -143,6 +143,8 @@ class Workspace:
             school.enrol(Newcomer("p1", "Ada Byron", "10A", since=first_day, how="new"), notice=notice)
         """
         _check_types(newcomers, Newcomer)
+        _check_type("notice", notice, Notice)
+        _check_type("Notice.text", notice.text, bytes)
         text_hash = hashlib.sha256(notice.text).digest()
         shown = ShownNotice(text_hash=text_hash, shown_on=notice.shown_on, language=notice.language or "")
         with self._session() as session:
@@ -235,6 +237,7 @@ class Workspace:
 
             receipt = school.wait(result.records[0], timeout_s=30)
         """
+        _check_type("record", record, SignedRecord)
         end_s = time.monotonic() + timeout_s
         while True:
             with self._session() as session:
@@ -263,6 +266,7 @@ class Workspace:
         build: Callable[[CorrectionBuilder, Record], MendedRecord],
     ) -> Result:
         """Check, sign and send the correction or withdrawal that ``build`` makes of a record."""
+        _check_type("record_id", record_id, str)
         if not re.fullmatch("[0-9a-f]{64}", record_id):
             text = Sentence("{text} must be 32 bytes in hex", repr(record_id))
             raise Rejected([Problem(index=None, code=INVALID, text=text, field="record_id")])
@@ -318,6 +322,13 @@ def _log_news(news: News) -> None:
 
 def _now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC)
+
+
+def _check_type(name: str, value: object, wanted: type) -> None:
+    """Raise `TypeError` for an argument of another class, such as a record in place of its id."""
+    if not isinstance(value, wanted):
+        given = type(value).__name__
+        raise TypeError(Sentence("{name} must be {wanted}, not {given}", name, wanted.__name__, given))
 
 
 def _check_types(items: Sequence[object], wanted: type) -> None:

@@ -379,3 +379,22 @@ def test_each_trouble_has_its_own_error(clerk: Clerk, tmp_path: Path) -> None:
         pledger.verify(clerk.agency.url, "3f9c")
     (tmp_path / "false.zip").write_bytes(b"PK no dossier")
     assert pledger.verify(tmp_path / "false.zip", "ab" * 32).verdict == "failed"
+
+
+def test_an_argument_of_another_class_is_named(school: Workspace) -> None:
+    [record] = school.append(mark("p1")).records
+    untyped: Any = school
+    with pytest.raises(TypeError, match="record_id must be str, not SignedRecord"):
+        untyped.correct(record, {"value": "8"}, reason="court")
+    with pytest.raises(TypeError, match="record must be SignedRecord, not str"):
+        untyped.wait(record.id)
+    with pytest.raises(TypeError, match="text must be bytes, not str"):
+        untyped.enrol(*CLASS, notice=replace(NOTICE, text="What we record"))
+    with pytest.raises(pledger.LedgerError, match="32 bytes in hex"):
+        pledger.verify(school.url, bytes.fromhex(school.ledger_id))
+
+
+def test_verify_knows_the_home_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "false.zip").write_bytes(b"PK no dossier")
+    assert pledger.verify("~/false.zip", "ab" * 32).verdict == "failed"
