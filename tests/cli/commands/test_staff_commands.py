@@ -313,6 +313,7 @@ def test_a_mistyped_assignment_of_append_is_a_usage_error(enrolled: Computer) ->
     append = ("append", "subject_result", "--pupil", "7a-01", "--offline")
     for words, says in (
         (["value"], "'value' is not FIELD=VALUE"),
+        (["title=Maths", "Challenge"], "A value with spaces needs quotes"),
         (["=5"], "'=5' is not FIELD=VALUE"),
         (["value=5", "value=4"], "value is given twice"),
     ):
