@@ -312,7 +312,7 @@ def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
 
 
 def has_first_line(stream: BinaryIO, line: bytes, path: Path) -> bool:
-    """Read a file's first line, and return whether it is ``line``, which has the form "NAME/vNUMBER".
+    """Read a file's first line, and return whether it is ``line``, which ends in a version number.
 
     Raises `LaterVersion` for the same name with a higher number.
     """
