@@ -33,7 +33,6 @@ from pledger.workspace.new_year import (
     usual_step,
     write_draft,
 )
-from pledger.workspace.own_rights import last_day_of
 from pledger.workspace.precheck import make_plan, record_plan, send_first
 from pledger.workspace.pupil import Pupil, some_of
 from pledger.workspace.register import PupilNames, Register
@@ -92,7 +91,8 @@ def _page(
 ) -> Page:
     seen = office.seen()
     here = in_order(pupil for pupil in seen.register.pupils.values() if pupil.is_here)
-    rights_end = last_day_of(seen.own_rights)
+    year_end = date(draft.year + 1, 6, 30)
+    rights_end = office.last_day_of_rights(lambda day: day < year_end)
     values = {
         "draft": draft,
         "classes": _class_steps(seen.register, draft),
@@ -104,7 +104,7 @@ def _page(
         "next_from": date(draft.year + 1, PREPARED_FROM_MONTH, 1),
         "notice": last_notice(seen) if draft.newcomers else None,
         "rights_end": rights_end,
-        "needs_renewal": rights_end is not None and rights_end < date(draft.year + 1, 6, 30),
+        "needs_renewal": rights_end is not None and rights_end < year_end,
         "told": told,
         "trouble": trouble,
     }

@@ -103,6 +103,11 @@ class Worker:
             self._aside = Work(number=0, title="")
             self._aside_end = self._pool.submit(do, self._aside)
 
+    def wait_aside(self, time_s: float) -> None:
+        """Wait up to ``time_s`` seconds for the end of the background job."""
+        if self._aside_end is not None:
+            wait([self._aside_end], time_s)
+
     def cancel_background(self) -> None:
         """Cancel the requests of the background job, so that no user has to wait for the job."""
         self._aside.line.cancel()

@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from cli.office.sender import OutboxSender
 from cli.terminal.options import now
 from ledger.days import day_number
 from node.service.folder import NODE_KEY_FILE
+from pledger.workspace.wishes import note_news
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import NOTICE, ROSTER, Clerk, clerk_of, grant
+from tests.support.clerks import NOTICE, ROSTER, Clerk, at_work, clerk_of, grant
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.operator_commands import ask, say
@@ -108,3 +110,22 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
     assert "Your rights have ended." in text and "author.late" not in text
     typed = new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes", code=None)
     assert "your grant has ended: have the registrar" in " ".join(typed.output.split())
+
+
+@pytest.mark.parametrize("page", ["classes", "year"])
+def test_a_page_that_is_loaded_again_knows_of_the_renewal(
+    registrar: Registrar, new_clerk: Clerk, monkeypatch: pytest.MonkeyPatch, page: str
+) -> None:
+    """The sender, which would find the renewal a minute later, does not run."""
+    monkeypatch.setattr(OutboxSender, "send_when_due", lambda _: None)
+    monkeypatch.setattr("cli.office.office.RIGHTS_WAIT_S", 60.0)
+    registrar.grant(new_clerk, in_days(20))
+    new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes")
+    with unlocked_office(new_clerk.home) as office:
+        first_page(office)
+        with at_work(new_clerk) as session:
+            note_news(session.store, failed_ms=1)
+        assert "Your rights end" in office.get(page)
+        registrar.staff("renew", "--until", in_days(700), "--yes")
+        assert "Your rights end" not in office.get(page)
+        assert "could not be fetched" not in office.get("classes")
