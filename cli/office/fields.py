@@ -54,6 +54,11 @@ class Field:
     value: str = ""
     fault: str = ""
 
+    @property
+    def is_rare(self) -> bool:
+        """Whether forms fold the field away. A result is optional too, but most achievements have one."""
+        return not self.is_required and self.name != "result"
+
 
 def fields_of(
     kind: Kind,

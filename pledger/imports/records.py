@@ -318,7 +318,7 @@ class RecordMaker:
         if self._kind.name == ATTENDANCE:
             days = self._days(row, fields["days_possible"])
             if days is None:
-                return self._record(row, place, {}, {"": Sentence("the days do not add up")})
+                return self._record(row, place, {}, {"": Sentence("attendances and absences do not add up")})
             fields |= days
         return self._record(row, place, {"local_id": self._table.pupils[row], **fields})
 

@@ -20,6 +20,7 @@ from pledger.errors import Usage
 from pledger.i18n import current, say, translated
 from pledger.imports.grid import numbers_of
 from pledger.imports.questions import (
+    ATTENDANCE,
     CLASS_LIST,
     DAYS,
     EACH,
@@ -207,6 +208,8 @@ def _text_of(question: Question, reading: Reading | None, school: SchoolData) ->
     if name == SUBJECT and word and not is_place:
         return say("Which subject is «{word}»?", word)
     text = translated(_YES_OR_NO.get(name) or _PLACES.get(name) or _OTHERS.get(name, ""))
+    if name == "days_possible" and "counted_in" in school.kinds[ATTENDANCE].fields:
+        text = say("How many sessions (half days) did the term have?")
     text = text or f"{meaning_title(name)}?"
     if name == "table" and question.choices:
         text = say("The title says «{word}». Does the table count all the same?", question.choices[0])

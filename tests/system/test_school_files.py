@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from datetime import date
 from pathlib import Path
@@ -19,7 +20,6 @@ pytestmark = pytest.mark.slow
 FILES = REPOSITORY / "tests" / "vectors" / "school"
 GRADES = {
     "Which marks does the school give here?": "gcse",
-    "Which subject is «PE»?": "PE",
     "Which subject is «Food Preparation & Nutrition»?": "Food Preparation & Nutrition",
 }
 NOTICE = {"notice": ("notice.txt", b"What we record")}
@@ -59,8 +59,13 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
             ("awards-autumn.csv", [{"What is in this file?": "contest_award"}], 6),
             ("ks3-art-9a.csv", [TERM], 30),
         ):
-            read(office, name, *rounds)
+            text = read(office, name, *rounds)
+            assert not re.search("(School|Days) (days|present|missed)", text), "England counts half days"
             assert f"{count} records are now in the ledger.\n" in office.press("sign"), name
+
+        office.get("import")
+        table = b"Name,Reg,Authorised absences,Unauthorised absences\nAdeyemi Mia,9A,2,1\n"
+        assert "How many sessions (half days)" in office.press("Next", {"file": ("absences.csv", table)})
 
         for old, new in (("Secure", "Mastering"), ("3", "4")):  # three steps, in the own scale and in GCSE
             office.press("Find", typed="Adeyemi Mia")

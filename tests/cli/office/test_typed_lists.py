@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -44,6 +45,15 @@ def test_a_wrong_cell_is_marked_and_the_others_keep_their_marks(clerk: Clerk, of
     check_marks(office, {TIHON: "4"})
     assert "Recorded." in office.press("Sign")
     assert values(clerk) == {ALENA: "5", TIHON: "4"} and len(clerk.entries()) == 2
+
+
+def test_typed_marks_are_listed_by_class_subject_and_term(office: OfficeClient) -> None:
+    for marks in ({ALENA: "5", TIHON: "4"}, {ALENA: "4", TIHON: "3"}):
+        open_column(office)
+        check_marks(office, marks)
+        assert "7а, Алгебра, quarter 1, 2 records" in office.press("Sign")
+    assert "Final mark" not in office.get("signed")
+    assert "Corrected: 7а, Алгебра, quarter 1" in office.follow("Corrected: 7а, Алгебра, quarter 1")
 
 
 def test_a_new_and_a_changed_mark_are_one_entry(clerk: Clerk, office: OfficeClient) -> None:
@@ -90,6 +100,16 @@ def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: Offi
     assert f"{ALENA}: This is recorded already." in fill_in(office, award)
     office.press("Sign")
     assert len(live_records(clerk, "sport_award")) == 3 and len(clerk.entries()) == 3
+    assert "Кубок города 2 you" in office.get("signed")
+
+
+def test_the_rare_fields_of_an_achievement_are_folded_until_they_have_a_value(office: OfficeClient) -> None:
+    open_class(office)
+    assert "SHA" not in office.press("Next", kind="sport_award")
+    shown, _, folded = office.html.partition("<details><summary>More</summary>")
+    assert re.findall('name="field-(.*?)"', shown) == ["title", "result", "date"] and "field-hours" in folded
+    fill_in(office, {"title": "Кубок города", "date": "2026-10-12", "hours": "2"})
+    assert "<details open><summary>More</summary>" in office.html
 
 
 def test_namesakes_in_a_class_are_told_apart_by_their_numbers(clerk: Clerk, office: OfficeClient) -> None:
