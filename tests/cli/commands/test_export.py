@@ -77,3 +77,4 @@ def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Node
     assert not dossier.exists()
     say("export", "--from", invitation, "-o", dossier)
     assert ask("verify", dossier, "--ledger", invitation)["verdict"] == "verified"
+    assert ask("node", "status", "--url", invitation)["ledger_id"] == ledger_id.hex()

@@ -11,7 +11,6 @@ import pytest
 from ledger import codec, crypto
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record
-from node.api import routes
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import PROBLEM, ProblemDocument, Response, parse_problem
 from pledger.protocol.signed_request import (
@@ -25,7 +24,6 @@ from pledger.protocol.signed_request import (
     ask_news,
     ask_read,
     format_request,
-    parse_request,
 )
 from pledger.protocol.submission import SUBMISSION_BYTES_MAX
 from tests.support.agencies import Nodes, found_agencies, mark, records_of
@@ -34,6 +32,7 @@ from tests.support.operator_commands import accept
 from tests.support.procedures import send
 from tests.support.school import ANNA
 from tests.support.staff_requests import NOW_MS, LocalAgency, Person, dump
+from tests.support.whole_requests import answer_request, parse_request
 
 
 @pytest.fixture
@@ -363,9 +362,9 @@ def test_garbage_is_a_client_error_and_writes_nothing(local: LocalAgency) -> Non
     person, before = local.person(), dump(local.agency.log_path)
     data = format_request(person.sign(Read(record=ANNA[2].hash)))
     answers = [person.post(data[:length]) for length in range(0, len(data), 7)]
-    answers += [routes.answer_request(local.node.records, body, NOW_MS) for body in (b"", data, bytes(100))]
+    answers += [answer_request(local.node.records, body, NOW_MS) for body in (b"", data, bytes(100))]
     elsewhere = crypto.seal(crypto.Sealed.REQUEST, crypto.sealing_public_key(seed("another")), data)
-    answers.append(routes.answer_request(local.node.records, elsewhere, NOW_MS))
+    answers.append(answer_request(local.node.records, elsewhere, NOW_MS))
     assert {answer.status for answer in answers} <= {400, 422}
     assert dump(local.agency.log_path) == before
     assert person.read(ANNA[2].hash) == ANNA[2]

@@ -23,11 +23,11 @@ from pledger.protocol.signed_request import (
     check_request,
     format_request,
     is_fresh,
-    parse_request,
     sign_request,
 )
 from tests.support.agencies import records_of
 from tests.support.memory_ledger import key, record, seed
+from tests.support.whole_requests import parse_request
 
 LEDGER = seed("ledger")
 NOW_MS = 1_788_000_000_000
