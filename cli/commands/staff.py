@@ -90,7 +90,7 @@ if TYPE_CHECKING:
     from node.admin.renewal import RenewalPlan
 
 
-@command("list", "pledger staff list", "pledger staff list --agency-dir district")
+@command("list", "pledger staff list")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
