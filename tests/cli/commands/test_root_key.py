@@ -31,6 +31,7 @@ def files_in(folder: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.slow
 def test_a_new_root_key_goes_to_the_stick_under_its_own_passphrase_and_cost(tmp_path: Path) -> None:
     """The command runs as a process, because tests in this process make cheap key files."""
     root, directory = tmp_path / "north.key", tmp_path / "north"

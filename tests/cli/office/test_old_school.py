@@ -96,6 +96,7 @@ def counts(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     return counts
 
 
+@pytest.mark.slow
 def test_only_a_pupil_s_own_history_grows_with_the_years(
     tmp_path: Path, nodes: Nodes, counts: Counter[str]
 ) -> None:

@@ -45,6 +45,7 @@ def test_the_rules_refuse_a_spent_key_without_the_nodes_index() -> None:
     assert choose_key(state, FATHER, "his new digits") is not None
 
 
+@pytest.mark.slow
 def test_a_spent_key_is_found_if_it_decides_the_slip(monkeypatch: pytest.MonkeyPatch) -> None:
     """The rules take a key twice here, and a request belongs to the slip that had its key first."""
 

@@ -28,6 +28,7 @@ def schools() -> Iterator[list[School]]:
         school.node.close()
 
 
+@pytest.mark.slow
 def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
     tmp_path: Path, schools: list[School]
 ) -> None:
