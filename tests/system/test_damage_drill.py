@@ -232,9 +232,12 @@ def test_each_file_in_the_folder_has_its_sort(drill: Drill) -> None:
 @pytest.mark.parametrize(
     ("sort", "harm"),
     [
-        pytest.param(sort, harm, id=f"{sort.pattern}-{harm}")
-        for sort in SORTS
-        for harm in HARMS
+        # Each sort suffers one harm in the slow tests, in turn, and the other harms in the long tests.
+        pytest.param(
+            sort, harm, id=f"{sort.pattern}-{harm}", marks=pytest.mark.long if turn % len(HARMS) else ()
+        )
+        for number, sort in enumerate(SORTS)
+        for turn, harm in enumerate(HARMS, start=number)
         if sort.check or sort.is_needed
     ],
 )
