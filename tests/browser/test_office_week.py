@@ -101,10 +101,11 @@ def test_the_errands_of_a_week(
     press(say("Classes"))
     press(say("quarter 2"))
     press("7а")
+    gaps = browser.texts("td a").count("?")
     press("?")
     window.choose("said", "year")
     press(say("Next"))
-    assert browser.text.count("?") < 3
+    assert browser.texts("td a").count("?") == gaps - 1
 
     # Everything about a child on paper: one sheet; of the class as many as it has pupils
     window.find("сказ")

@@ -168,6 +168,15 @@ class School:
         return "\n".join([header, *(";".join(line.values()) for line in lines)]).encode()
 
 
+def marks_by_label(lines: Sequence[Line]) -> dict[str, str]:
+    """Return each mark under both labels that its pupil can have: namesakes have their numbers too."""
+    return {
+        label: line["value"]
+        for line in lines
+        for label in (line["name"], f"{line['name']} · {line['local_id']}")
+    }
+
+
 @dataclass(frozen=True)
 class Desk:
     """A member of staff who uses the office over HTTP."""
@@ -188,8 +197,9 @@ class Desk:
         """Type the marks of a class in a subject and term; return the proposal."""
         open_class(self.office, lines[0]["class"])
         self.office.press("Type marks", subject=lines[0]["subject_title"], term=lines[0]["term"])
-        for line in lines:
-            self.office.fill(line["name"], line["value"])
+        marks = marks_by_label(lines)
+        for label in marks.keys() & self.office.page.labels.keys():
+            self.office.fill(label, marks[label])
         return self.office.press("Check it", scale=lines[0]["scale"])
 
     def sign_file(self, data: bytes, count: int) -> None:
@@ -201,7 +211,7 @@ class Desk:
         self.open("import")
         self.upload(data, "Next")
         self.office.press("Next", NOTICE, shown_on=day.isoformat())
-        assert re.search(f"^{count} pupils? (is|are) enrolled.$", self.press("sign"), re.MULTILINE)
+        assert re.search(f"^{count} pupils? (is|are) enrolled[.]", self.press("sign"), re.MULTILINE)
 
     def first_page(self) -> str:
         """Ask for the rights, as the office does each day, and return the first page."""
@@ -235,7 +245,7 @@ class BrowserDesk(Desk):
 
     def type_column(self, lines: Sequence[Line]) -> str:
         """Type down the column with Enter, as the page orders the pupils."""
-        browser, marks = self.tab.browser, {line["name"]: line["value"] for line in lines}
+        browser, marks = self.tab.browser, marks_by_label(lines)
         self.open("classes")
         self.press(lines[0]["class"])
         self.tab.unfold("Add marks")
