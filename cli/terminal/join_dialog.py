@@ -74,7 +74,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
         if not admission.is_waiting:
             _show_request(config, code, ledger.rosters[-1])
             return
-        output.remark(*_request_lines(code, ledger.rosters[-1]), say("Waiting for the votes…"))
+        output.remark(*_request_lines(code, ledger.rosters[-1]))
         ledger = _wait_for_votes(config, ledger, unlock)
     _accept(config, ledger, admission, unlock)
 
@@ -119,6 +119,7 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
     """Return the ledger once its roster names the agency. The inviting node may be restarted meanwhile."""
     code = None
     try:
+        output.remark(say("Waiting for the votes…"))
         while not joining.is_admitted(config, ledger):
             time.sleep(LOOK_S)
             with suppress(Unreachable, ProblemAnswer):
