@@ -93,7 +93,7 @@ class HeadList:
     rows: tuple[HeadRow, ...]
 
 
-class _Row(ListForm, frozen=True):
+class _WireRow(ListForm, frozen=True):
     """A `HeadRow` on the wire."""
 
     agency: str
@@ -114,7 +114,7 @@ class _Answer(ListForm, frozen=True):
     digest: Hash
     roster: tuple[Annotated[int, between(1, VERSION_MAX)], Hash]
     is_whole: Literal[0, 1]
-    rows: list[_Row]
+    rows: list[_WireRow]
 
 
 def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
@@ -274,7 +274,7 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
         raise Malformed("since is 64 hexadecimal digits") from None
 
 
-def _parse_row(row: _Row) -> HeadRow:
+def _parse_row(row: _WireRow) -> HeadRow:
     """Return a row of an answer; raise `Malformed` for an invalid name or root."""
     if len(row.root) != (HASH_BYTES if row.size else 0):
         raise Malformed("a row is [agency, era, size, root, certified size, cosigned size, forks]")

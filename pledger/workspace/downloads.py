@@ -79,7 +79,8 @@ def format_records(
     """Return a file with the records of a topic, or else of all topics; raise `Usage` if there are none."""
     by_topic = {name: list[Held]() for name in TOPICS if topic in ("", name)}
     for pupil, record in held:
-        by_topic.get(topic_of(record), []).append((pupil, record))
+        if (name := topic_of(record)) in by_topic:
+            by_topic[name].append((pupil, record))
     chosen = [pair for pairs in by_topic.values() for pair in pairs]
     if not chosen:
         raise Usage("there are no such records on this computer, so no file was made")
