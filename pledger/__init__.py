@@ -41,7 +41,7 @@ _MODULES = {
     "Busy": "pledger.errors",
     "Fact": "pledger.drafts.facts",
     "LedgerError": "ledger.errors",
-    "Newcomer": "pledger.workspace.newcomers",
+    "Newcomer": "pledger.workspace.pupils.newcomers",
     "News": "pledger.news",
     "NoWorkspace": "pledger.errors",
     "Notice": "pledger.api.workspace",
@@ -50,7 +50,7 @@ _MODULES = {
     "Rejected": "pledger.api.results",
     "Report": "ledger.verify.report",
     "Result": "pledger.api.results",
-    "SignedRecord": "pledger.workspace.portfolio",
+    "SignedRecord": "pledger.workspace.recording.portfolio",
     "Unreachable": "pledger.protocol.messages",
     "Workspace": "pledger.api.workspace",
     "WrongPassphrase": "ledger.errors",
@@ -68,8 +68,8 @@ if TYPE_CHECKING:
     from pledger.errors import Busy, NoWorkspace
     from pledger.news import News
     from pledger.protocol.messages import Unreachable
-    from pledger.workspace.newcomers import Newcomer
-    from pledger.workspace.portfolio import SignedRecord
+    from pledger.workspace.pupils.newcomers import Newcomer
+    from pledger.workspace.recording.portfolio import SignedRecord
 else:
 
     def __getattr__(name: str) -> object:

@@ -29,10 +29,10 @@ from pledger.drafts.cells import clean
 from pledger.drafts.rows import Draft
 from pledger.errors import LINE_DOUBTS, Usage
 from pledger.i18n import say
-from pledger.workspace.checks import PUPIL_LEFT
-from pledger.workspace.precheck import make_plan, record_plan, refuse_plan
-from pledger.workspace.session import Session
-from pledger.workspace.submit import typed_draft
+from pledger.workspace.recording.checks import PUPIL_LEFT
+from pledger.workspace.recording.plan import make_plan, record_plan, refuse_plan
+from pledger.workspace.recording.submit import typed_draft
+from pledger.workspace.sync.session import Session
 
 
 @command(

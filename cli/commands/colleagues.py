@@ -12,8 +12,8 @@ from cli.terminal.options import HEX32, command
 from cli.terminal.prompts import with_session
 from pledger.drafts.cells import clean
 from pledger.i18n import say
-from pledger.workspace.colleagues import add_colleague, exchange, read_colleagues, write_colleagues
-from pledger.workspace.session import Session
+from pledger.workspace.colleagues.exchange import add_colleague, exchange, read_colleagues, write_colleagues
+from pledger.workspace.sync.session import Session
 
 
 @command("colleagues", "pledger staff colleagues", "pledger staff colleagues --folder .")

@@ -33,7 +33,7 @@ from typing import Any, NamedTuple
 
 import click
 
-from cli.office.access import FILE, address_in
+from cli.office.web.access import FILE, address_in
 from cli.samples import pupil as sample
 from cli.terminal import output
 from cli.terminal.answer import Table
@@ -54,9 +54,9 @@ from pledger.errors import Usage
 from pledger.i18n import current
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_json
-from pledger.workspace.paper import consent_arguments, countersign, enter, find_waiting
-from pledger.workspace.sharing import SharingTerms
-from pledger.workspace.slips import make_slips
+from pledger.workspace.families.forms import consent_arguments, countersign, enter, find_waiting
+from pledger.workspace.families.shares import SharingTerms
+from pledger.workspace.families.slips import make_slips
 
 STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""

@@ -23,13 +23,13 @@ from pledger.errors import Usage
 from pledger.i18n import headings, say
 from pledger.protocol.messages import Unreachable
 from pledger.spoken import spoken, value_text
-from pledger.workspace.enrolment import Enrolment, ShownNotice, record_enrolment
-from pledger.workspace.newcomers import CHILD_DOUBTS, EntryType, Newcomer, read_newcomers
-from pledger.workspace.notice import ModelNotice, model_notice
-from pledger.workspace.precheck import make_plan, refuse_plan
-from pledger.workspace.pupil import LEVEL, Pupil
-from pledger.workspace.registration import refresh_registration, registration
-from pledger.workspace.session import Session
+from pledger.workspace.model.pupil import LEVEL, Pupil
+from pledger.workspace.pupils.enrolment import Enrolment, ShownNotice, record_enrolment
+from pledger.workspace.pupils.newcomers import CHILD_DOUBTS, EntryType, Newcomer, read_newcomers
+from pledger.workspace.pupils.privacy_notice import ModelNotice, model_notice
+from pledger.workspace.recording.plan import make_plan, refuse_plan
+from pledger.workspace.sync.school_name import refresh_registration, registration
+from pledger.workspace.sync.session import Session
 
 MODEL = "model"
 """The value of ``--notice`` that stands for the model notice."""

@@ -41,7 +41,7 @@ from pledger.dossier.sources import HttpSource, branches_in
 from pledger.errors import Rewritten
 from pledger.i18n import say
 from pledger.protocol.invitation import is_invitation, parse_invitation
-from pledger.workspace.public_log import ask_agency
+from pledger.workspace.sync.public_log import ask_agency
 
 
 class _CombinedSource:

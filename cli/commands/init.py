@@ -43,7 +43,7 @@ from pledger.base.keyfile import RECOVERY
 from pledger.errors import Usage
 from pledger.i18n import current, say
 from pledger.protocol.invitation import invitation_to
-from pledger.workspace.settings import check_no_workspace, check_unit
+from pledger.workspace.store.folder import check_no_workspace, check_unit
 
 COUNTRY_OF_LANGUAGE = {"en": "england", "ru": "russia"}
 

@@ -27,15 +27,15 @@ from ledger.errors import Conflict
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.invitation import parse_invitation
-from pledger.workspace.joining import REQUEST_FILE, ask_for_rights, invitation_for, make_joined_workspace
-from pledger.workspace.public_log import CheckedNode, checked_node
-from pledger.workspace.settings import (
+from pledger.workspace.store.folder import (
     KEY_FILE,
     WorkspaceFolder,
     check_unit,
     connect_workspace,
     open_workspace,
 )
+from pledger.workspace.sync.joining import REQUEST_FILE, ask_for_rights, invitation_for, make_joined_workspace
+from pledger.workspace.sync.public_log import CheckedNode, checked_node
 
 OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
 """The options that only an agency has."""

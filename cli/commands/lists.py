@@ -15,9 +15,9 @@ from cli.terminal.prompts import with_session
 from pledger.drafts.facts import fact_schemas
 from pledger.i18n import current, headings, say
 from pledger.spoken import spoken
-from pledger.workspace.pupil import Pupil, search_pupils
-from pledger.workspace.session import Session
-from pledger.workspace.settings import open_workspace
+from pledger.workspace.model.pupil import Pupil, search_pupils
+from pledger.workspace.store.folder import open_workspace
+from pledger.workspace.sync.session import Session
 
 
 @command("pupils", "pledger pupils", "pledger pupils 10A")

@@ -26,11 +26,11 @@ from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.messages import Procedure
-from pledger.workspace.database import DATABASE_FILE
-from pledger.workspace.due_receipts import note_certified
-from pledger.workspace.outbox import entry_named
-from pledger.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
-from pledger.workspace.settings import open_workspace
+from pledger.workspace.store.database import DATABASE_FILE
+from pledger.workspace.store.folder import open_workspace
+from pledger.workspace.store.outbox import entry_named
+from pledger.workspace.sync.due_receipts import note_certified
+from pledger.workspace.sync.receipts import Cards, ProvenPlace, fetch_place, read_cards
 
 POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""

@@ -72,18 +72,18 @@ from ledger.sentence import Sentence
 from pledger.base.files import create_file
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
-from pledger.workspace.backup import make_backup
-from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
-from pledger.workspace.outbox import count_unsent
-from pledger.workspace.public_log import authority_at
-from pledger.workspace.put_back import Restorer
-from pledger.workspace.session import Session
-from pledger.workspace.settings import (
+from pledger.workspace.backup.restore import Restorer
+from pledger.workspace.backup.save import make_backup
+from pledger.workspace.store.folder import (
     Settings,
     WorkspaceFolder,
     open_workspace,
     put_aside,
 )
+from pledger.workspace.store.outbox import count_unsent
+from pledger.workspace.sync.lost_key import SuspectEntries, find_suspect_entries
+from pledger.workspace.sync.public_log import authority_at
+from pledger.workspace.sync.session import Session
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant

@@ -10,8 +10,8 @@ from cli.terminal import output
 from cli.terminal.options import command, home_option, passphrase_option
 from cli.terminal.prompts import open_session
 from pledger.i18n import say
-from pledger.workspace.list_changes import add_marks, add_subject, remove_from_list
-from pledger.workspace.school_lists import read_lists
+from pledger.workspace.recording.subjects import add_marks, add_subject, remove_from_list
+from pledger.workspace.store.subjects import read_lists
 
 
 @command(

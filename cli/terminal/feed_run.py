@@ -14,10 +14,10 @@ from cli.terminal.results import answer_of
 from ledger.errors import StoreError
 from pledger.errors import Usage
 from pledger.i18n import say, translated
-from pledger.workspace.colleagues import read_colleagues
-from pledger.workspace.feed import FeedRun, run_feed
-from pledger.workspace.feed_source import FeedSource
-from pledger.workspace.session import Session
+from pledger.workspace.colleagues.exchange import read_colleagues
+from pledger.workspace.feed.run import FeedRun, run_feed
+from pledger.workspace.feed.source import FeedSource
+from pledger.workspace.sync.session import Session
 
 _SOURCE_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
 _FOR_PEOPLE = (

@@ -12,9 +12,9 @@ from pledger.drafts.rows import UNIT_FIELD, Draft
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.spoken import spoken, value_text
-from pledger.workspace.register import Register
-from pledger.workspace.session import Session
-from pledger.workspace.submit import typed_draft
+from pledger.workspace.recording.submit import typed_draft
+from pledger.workspace.store.register import Register
+from pledger.workspace.sync.session import Session
 
 
 def kind_named(record_schema: RecordSchema, name: str) -> Kind:

@@ -38,12 +38,12 @@ from pledger.imports.reader import FILE_BYTES_MAX, FileSheets, read_bytes
 from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_saved, saved_reading
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
-from pledger.workspace.enrolment import ShownNotice
-from pledger.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
-from pledger.workspace.import_memory import read_import_memory
-from pledger.workspace.import_questions import answer_to, asked_of, listed, worded
-from pledger.workspace.precheck import refuse_plan
-from pledger.workspace.session import Session
+from pledger.workspace.importing.memory import read_import_memory
+from pledger.workspace.importing.preview import ImportedFile, Preview, look_at, school_of, sign
+from pledger.workspace.importing.questions import answer_to, asked_of, listed, worded
+from pledger.workspace.pupils.enrolment import ShownNotice
+from pledger.workspace.recording.plan import refuse_plan
+from pledger.workspace.sync.session import Session
 
 ROWS_SHOWN = 5
 CHOICES_LISTED_MAX = 12

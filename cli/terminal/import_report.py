@@ -12,8 +12,8 @@ from pledger.imports.grid import number_of
 from pledger.imports.layout import Column, Layout
 from pledger.imports.questions import Key
 from pledger.spoken import spoken, value_text
-from pledger.workspace.file_import import Preview
-from pledger.workspace.import_questions import meaning_title, title_of
+from pledger.workspace.importing.preview import Preview
+from pledger.workspace.importing.questions import meaning_title, title_of
 
 _UNSHOWN = ("org_id", "text_hash", "lang", "channel")
 """Fields that neither the file nor an answer can change."""

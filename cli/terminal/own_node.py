@@ -12,7 +12,7 @@ from cli.terminal import output
 from pledger.i18n import say
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_json
-from pledger.workspace.settings import WorkspaceFolder
+from pledger.workspace.store.folder import WorkspaceFolder
 
 START_MAX_S = 20.0
 """Seconds to wait. A node starts in about two seconds, and in ten on a busy machine."""

@@ -13,9 +13,9 @@ from ledger.sentence import Sentence
 from pledger.errors import ExistingRecord, Undone
 from pledger.i18n import headings, say, say_label
 from pledger.protocol.signed_request import Word
-from pledger.workspace.checks import FACT_WITHDRAWN
-from pledger.workspace.enrolment import Enrolment
-from pledger.workspace.precheck import ERASED, CheckedDrafts, ListPlan
+from pledger.workspace.pupils.enrolment import Enrolment
+from pledger.workspace.recording.checks import FACT_WITHDRAWN
+from pledger.workspace.recording.plan import ERASED, CheckedDrafts, ListPlan
 
 ROWS_SHOWN = 20
 """Most rows to show on the screen; ``--json`` contains all rows."""

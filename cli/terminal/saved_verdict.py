@@ -20,7 +20,7 @@ from ledger.verify.rosters import read_checked_rosters
 from pledger.dossier.addresses import open_source
 from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.workspace.public_log import read_log
+from pledger.workspace.sync.public_log import read_log
 
 
 def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> None:

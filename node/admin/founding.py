@@ -32,8 +32,7 @@ from pledger.dossier.sources import DirectorySource
 from pledger.errors import Usage
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_json
-from pledger.workspace.receipts import LOOK_TIMEOUT_S
-from pledger.workspace.settings import (
+from pledger.workspace.store.folder import (
     KEY_FILE,
     Settings,
     WorkspaceFolder,
@@ -41,6 +40,7 @@ from pledger.workspace.settings import (
     make_workspace,
     open_workspace,
 )
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 
 FIRST_ROLE = "clerk"
 GRANT_DAYS_MIN = 90

@@ -38,8 +38,8 @@ from pledger.protocol.join_request import (
     recovery_code,
     sign_join_request,
 )
-from pledger.workspace.joining import REQUEST_FILE, current_request
-from pledger.workspace.receipts import read_cards
+from pledger.workspace.sync.joining import REQUEST_FILE, current_request
+from pledger.workspace.sync.receipts import read_cards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

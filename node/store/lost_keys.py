@@ -5,10 +5,10 @@ The row itself was synced before (`node.store.datakeys`). After a crash between 
 no data needs, which is no loss. If a noted row is missing, then an older copy of ``keys.db`` was restored, or
 a ``keys.db-wal`` was lost.
 
-The authors still have the bodies of such entries, and send them again (`pledger.workspace.receipts`). The
-node then encrypts the bodies with new keys. An erased body needs no key: it does not count as missing, and
-does not come back. Nobody else has the content of the hourly entries (who has read what). These entries are
-only counted, and can be decrypted again only with a newer ``keys.db``.
+The authors still have the bodies of such entries, and send them again (`pledger.workspace.sync.receipts`).
+The node then encrypts the bodies with new keys. An erased body needs no key: it does not count as missing,
+and does not come back. Nobody else has the content of the hourly entries (who has read what). These entries
+are only counted, and can be decrypted again only with a newer ``keys.db``.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from ledger.errors import LedgerError
-from pledger.workspace.portfolio import SignedRecord
+from pledger.workspace.recording.portfolio import SignedRecord
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -18,10 +18,10 @@ from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import school_year
 from node.records.retention import Retention
 from pledger.drafts.curricula import curricula
-from pledger.workspace.delivery import sign_records
-from pledger.workspace.pupil import Pupil
-from pledger.workspace.register import NOBODY, PupilNames
-from pledger.workspace.session import Session
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.store.register import NOBODY, PupilNames
+from pledger.workspace.sync.delivery import sign_records
+from pledger.workspace.sync.session import Session
 from tests.bench import filled
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of

@@ -7,7 +7,7 @@ from datetime import date
 
 import pytest
 
-from cli.office.office import Office
+from cli.office.web.state import Office
 
 if __name__ == "__main__":
     pytest.MonkeyPatch().setattr(Office, "today", property(lambda _: date(2025, 9, 3)))

@@ -19,7 +19,7 @@ from cli.samples import pupil as sample_pupil
 from ledger.records.record_types import default_schema_json
 from ledger.records.slip import draw_digits
 from pledger.i18n import LANGUAGES
-from pledger.workspace.registration import refresh_registration
+from pledger.workspace.sync.school_name import refresh_registration
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import open_portfolio
 from tests.browser.office_window import OfficeWindow, every_page, open_window

@@ -13,8 +13,8 @@ from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.i18n import Language, in_language
 from pledger.spoken import texts
-from pledger.workspace.paper import countersign, find_waiting
-from pledger.workspace.slips import make_slips
+from pledger.workspace.families.forms import countersign, find_waiting
+from pledger.workspace.families.slips import make_slips
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
 from tests.browser.office_window import Sit

@@ -12,7 +12,7 @@ from ledger.records.slip import share_of
 from ledger.verify.inventory import parse_saved
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
-from pledger.workspace.restore import ask_losses, say_resent
+from pledger.workspace.sync.node_recovery import ask_losses, say_resent
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import (
     DIGITS_ASKED,

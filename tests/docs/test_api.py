@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from pledger.workspace.checks import DOUBTS
+from pledger.workspace.recording.checks import DOUBTS
 from tests.docs.named_tests import ROOT
 from tests.support.agencies import free_ports
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pledger.workspace.settings import open_workspace
+from pledger.workspace.store.folder import open_workspace
 from tests.docs.newcomer import PASSPHRASE, PRINTED, Newcomer
 from tests.support.agencies import REPOSITORY
 from tests.support.family_slips import HeldSlip, printed_slips

@@ -9,7 +9,7 @@ def import_beside(folder: Path, *modules: str) -> str:
     """Import the workspace in a program with these empty modules; return what it printed as an error."""
     for name in modules:
         (folder / f"{name}.py").touch()
-    words = [sys.executable, "-c", "import pledger.workspace.session"]
+    words = [sys.executable, "-c", "import pledger.workspace.sync.session"]
     return subprocess.run(words, cwd=folder, capture_output=True, text=True, check=False).stderr
 
 

@@ -15,7 +15,7 @@ import pytest
 
 from ledger.records import record_types
 from node.store import datakeys, logs
-from pledger.workspace import database
+from pledger.workspace.store import database
 
 
 def _step(table: str) -> tuple[str, ...]:

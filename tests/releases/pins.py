@@ -16,7 +16,7 @@ from cli.terminal import output
 from ledger.rules import RULES
 from node.service import upgrade
 from node.store import postgres
-from pledger.workspace import database
+from pledger.workspace.store import database
 from tests.docs.api_pages import OPERATIONS
 from tests.releases.people import People
 

@@ -16,7 +16,7 @@ from node.store import wrapping_keys
 from node.store.wrapping_keys import WrappingKeys
 from pledger.base import keyfile
 from pledger.protocol.heads import decode_head_list
-from pledger.workspace.backup_file import BackupReader
+from pledger.workspace.backup.file import BackupReader
 from tests.releases.release import RELEASES
 
 FIRST = RELEASES[0].folder

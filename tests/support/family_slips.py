@@ -17,9 +17,9 @@ from ledger.records.slip import draw_digits, family_key, slip_key
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from pledger.protocol.signed_request import Asker
-from pledger.workspace.paper import consent_text
-from pledger.workspace.sharing import SharingTerms
-from pledger.workspace.slips import make_slips
+from pledger.workspace.families.forms import consent_text
+from pledger.workspace.families.shares import SharingTerms
+from pledger.workspace.families.slips import make_slips
 from tests.support.clerks import Clerk
 from tests.support.family_client import ask_family
 from tests.support.pupil_changes import at_work

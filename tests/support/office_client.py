@@ -23,7 +23,7 @@ import pytest
 from aiohttp.abc import AbstractCookieJar
 
 from cli.office import run
-from cli.office.office import Office
+from cli.office.web.state import Office
 from cli.terminal.options import now
 from pledger import i18n
 from tests.support.staff_workspace import PASSPHRASE

@@ -28,12 +28,12 @@ from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.restore import RESENT_MAX
 from pledger.protocol.signed_request import Asker, OfStaff, ask_erasure_proofs, ask_staff, sign_as
-from pledger.workspace import sharing
-from pledger.workspace.backup import make_backup
-from pledger.workspace.hidden import HIDDEN, SHOWN_AGAIN
-from pledger.workspace.paper import EnteredRequest, countersign, enter, find_waiting
-from pledger.workspace.restore import LOSS_REPORT, REQUESTS
-from pledger.workspace.slips import make_certificate, make_slips
+from pledger.workspace.backup.save import make_backup
+from pledger.workspace.families import shares as sharing
+from pledger.workspace.families.forms import EnteredRequest, countersign, enter, find_waiting
+from pledger.workspace.families.slips import make_certificate, make_slips
+from pledger.workspace.store.hidden import HIDDEN, SHOWN_AGAIN
+from pledger.workspace.sync.node_recovery import LOSS_REPORT, REQUESTS
 from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of

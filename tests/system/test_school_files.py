@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.office.office import Office
+from cli.office.web.state import Office
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import press_record

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from tests.pledger.workspace.test_receipts_with_nodes import AWARD, NAMES, Town
+from tests.pledger.workspace.sync.test_receipts_with_nodes import AWARD, NAMES, Town
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, exchange, grant
 from tests.support.operator_commands import ask, write_secret

@@ -14,7 +14,7 @@ from pathlib import Path
 import openpyxl
 import pytest
 
-from cli.office import access
+from cli.office.web import access
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.clerks import AWARD_FIELDS
 from tests.support.list_files import book
@@ -95,7 +95,7 @@ def test_a_backup_brings_the_class_to_a_new_workspace(windows: Windows) -> None:
 def test_a_workspace_is_locked_until_its_holder_dies(windows: Windows, url: str) -> None:
     holder = """
 import os, pathlib, sys
-from pledger.workspace.settings import lock_home
+from pledger.workspace.store.folder import lock_home
 
 with lock_home(pathlib.Path(".pledger")):
     open("locked", "w").close()

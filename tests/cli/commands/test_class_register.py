@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from pledger.errors import ListRefused
-from pledger.workspace.class_moves import doubts_about, move_pupils
-from pledger.workspace.outbox import Outbox
+from pledger.workspace.pupils.class_moves import doubts_about, move_pupils
+from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 

@@ -16,7 +16,7 @@ from ledger.records.record_types import COUNTRIES, default_schema_json, parse_re
 from pledger.protocol.invitation import parse_invitation
 from pledger.protocol.organisation import Organisation
 from pledger.spoken import spoken
-from pledger.workspace.notice import model_notice
+from pledger.workspace.pupils.privacy_notice import model_notice
 from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.new_users import NewUser
 from tests.support.office_client import OfficeClient

@@ -16,7 +16,7 @@ from node.directory.config import load_config
 from node.directory.rosters import load_rosters
 from pledger.base.keyfile import is_passphrase_of
 from pledger.protocol.invitation import parse_invitation
-from pledger.workspace.settings import open_workspace
+from pledger.workspace.store.folder import open_workspace
 from tests.support.agencies import PASSPHRASE, Nodes, wait_for
 from tests.support.new_users import NewUser
 

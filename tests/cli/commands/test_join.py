@@ -19,7 +19,7 @@ from node.directory.config import load_config
 from node.directory.rosters import load_rosters
 from pledger.dossier.sources import DirectorySource
 from pledger.protocol.invitation import parse_invitation
-from pledger.workspace.settings import open_workspace, store_rosters
+from pledger.workspace.store.folder import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
 from tests.support.clerks import MARK_FIELDS, NOTICE, ROSTER
 from tests.support.new_users import LAST_DAY, NewUser

@@ -263,7 +263,7 @@ def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(
         return await carry(session, url, request)
 
     monkeypatch.setattr(http_exchange, "exchange", dying)
-    monkeypatch.setattr("pledger.workspace.delivery.TOGETHER_MAX", 1)
+    monkeypatch.setattr("pledger.workspace.sync.delivery.TOGETHER_MAX", 1)
     answer = clerk.ask("outbox", "send", code=5)
     assert (answer["recorded"], answer["waiting"]) == (2, 4)
     again = nodes.serve(clerk.agency)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pledger.workspace.sharing import QUERIES, AnsweredQuery
+from pledger.workspace.families.shares import QUERIES, AnsweredQuery
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of

@@ -20,8 +20,7 @@ from ledger.records.credential import parse_award
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
-from pledger.workspace.register import has_register
-from pledger.workspace.settings import (
+from pledger.workspace.store.folder import (
     Settings,
     connect_workspace,
     format_settings,
@@ -29,6 +28,7 @@ from pledger.workspace.settings import (
     open_workspace,
     parse_settings,
 )
+from pledger.workspace.store.register import has_register
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import MARK_FIELDS, NOTICE_2026, Computer
 from tests.support.list_files import book

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from cli.office.sender import OutboxSender
+from cli.office.web.sender import OutboxSender
 from cli.terminal.options import now
 from ledger.days import day_number
 from node.service.folder import NODE_KEY_FILE
-from pledger.workspace.wishes import note_news
+from pledger.workspace.store.disputes import note_news
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import NOTICE, ROSTER, Clerk, at_work, clerk_of, grant
 from tests.support.memory_ledger import key
@@ -118,7 +118,7 @@ def test_a_page_that_is_loaded_again_knows_of_the_renewal(
 ) -> None:
     """The sender, which would find the renewal a minute later, does not run."""
     monkeypatch.setattr(OutboxSender, "send_when_due", lambda _: None)
-    monkeypatch.setattr("cli.office.office.RIGHTS_WAIT_S", 60.0)
+    monkeypatch.setattr("cli.office.web.state.RIGHTS_WAIT_S", 60.0)
     registrar.grant(new_clerk, in_days(20))
     new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes")
     with unlocked_office(new_clerk.home) as office:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pledger.workspace.outbox import Outbox, OutboxEntry
+from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
 from tests.support.pupil_changes import refile
 

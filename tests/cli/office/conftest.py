@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cli.office import server
+from cli.office.web import server
 from pledger.client.http_client import HttpClient
 from tests.support.clerks import Computer
 from tests.support.memory_ledger import World

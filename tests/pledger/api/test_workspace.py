@@ -19,9 +19,9 @@ import pytest
 import pledger
 from pledger import Busy, Fact, Newcomer, News, NoWorkspace, Rejected, Unreachable, Workspace, WrongPassphrase
 from pledger.protocol.messages import NoConnection, Procedure
-from pledger.workspace import delivery
-from pledger.workspace.colleagues import add_colleague, write_colleagues
-from pledger.workspace.session import Session
+from pledger.workspace.colleagues.exchange import add_colleague, write_colleagues
+from pledger.workspace.sync import delivery
+from pledger.workspace.sync.session import Session
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant, live_records
 from tests.support.family_slips import slips_of

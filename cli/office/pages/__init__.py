@@ -1,0 +1,1 @@
+"""A module for each task of a clerk."""

@@ -1,0 +1,109 @@
+"""Saves a backup of the workspace, and puts a backup back: after damage, or on a new computer.
+
+The user types a folder, and neither downloads nor uploads a file, because a backup can be larger than the
+memory that the office should use. These pages work also when the database is damaged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import date
+
+from cli.office.pages.setup import only_without_key
+from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
+from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.jobs import Work
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from cli.terminal.output import text_of
+from ledger.crypto import SigningKey
+from ledger.errors import LedgerError
+from pledger.errors import DamagedWorkspace, Undone
+from pledger.i18n import say
+from pledger.workspace.backup.restore import Restorer
+from pledger.workspace.backup.save import LAST_BACKUP, make_backup
+from pledger.workspace.store.encrypted import SealedStore
+
+routes = Routes()
+
+
+@routes.get("backup", needs_node=False)
+def show_backup(office: Office, sent: PageRequest) -> Answer:
+    """Show the forms that save a backup and put a backup back."""
+    return _page(office)
+
+
+@routes.post("backup/save")
+def save(office: Office, sent: PageRequest) -> Job:
+    """Write a backup into the typed folder."""
+    session = yield say("Saving the backup")
+    try:
+        path = make_backup(session, sent.path("folder"))
+        return _page(office, told=[say("The backup is saved: {path}", path)])
+    except LedgerError as error:
+        return _page(office, trouble=_trouble(error))
+
+
+@routes.post("backup/back", needs_node=False)
+def put_back(office: Office, sent: PageRequest) -> Answer:
+    """Put back the typed backup. On a computer without a key the office opens with the backup's
+    passphrase."""
+    signer = office.signer
+    passphrase = next(iter(sent.texts("passphrase")), "")
+
+    def own_key() -> SigningKey:
+        """Return the key of the open office. A visitor must not change a workspace that has appeared
+        since."""
+        if signer is None:
+            raise Undone("this computer has a key already: open the office first")
+        return signer
+
+    def do(shown: Work) -> Answer:
+        """Unpack the backup, ask the node, and show the result of the restore."""
+        restorer = Restorer(
+            home=office.home,
+            screen=shown,
+            now=office.now,
+            own_key=own_key,
+            passphrase=lambda: passphrase,
+            line=shown.line,
+        )
+        try:
+            result = restorer.put_back(sent.path("backup"))
+        except LedgerError as error:
+            return _page(office, trouble=_trouble(error))
+        office.note_fault(None)
+        if signer is None:
+            office.unlock(passphrase)
+        return _page(office, told=result.lines())
+
+    if signer is None:
+        return GoTo(f"check/{office.visitors.begin(say('Putting the backup back'), do).number}")
+    office.worker.cancel_background()
+    return GoTo(f"apart/{office.apart.begin(say('Putting the backup back'), do).number}")
+
+
+def _trouble(error: LedgerError) -> Trouble:
+    """Describe an error for the page. An `Undone` error keeps its message, which names the failed step."""
+    return Trouble(text=text_of(error)) if isinstance(error, Undone) else trouble_of(error)
+
+
+def _page(office: Office, *, told: Sequence[str] = (), trouble: Trouble | None = None) -> Page:
+    workspace, signer, last = office.workspace, office.signer, tuple[str, ...]()
+    if workspace and signer:
+        with suppress(DamagedWorkspace):  # this page is the way back
+            last = LAST_BACKUP.read(SealedStore(workspace.database_path, signer))
+    folder, day = last or ("", "")
+    return page(
+        "backup.html",
+        is_new=signer is None,
+        folder=folder,
+        last_day=date.fromisoformat(day) if day else None,
+        lines=told,
+        trouble=trouble,
+    )
+
+
+routes.get("first/backup", is_free=True)(only_without_key(show_backup))
+routes.post("first/backup", is_free=True)(only_without_key(put_back))

@@ -1,0 +1,235 @@
+"""Changes the class register: adds a pupil, moves a class up, renames a pupil, and joins two local ids.
+
+The form that adds a pupil has the columns of a class list, and the same checks.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from cli.office.pages.privacy_notice import model_of
+from cli.office.pages.pupils import (
+    class_address,
+    class_in,
+    classes_of,
+    of_class,
+    pupil_at,
+    pupil_in,
+    pupil_page,
+)
+from cli.office.pages.records import other_pupils, shown_of
+from cli.office.pages.signing import ProposalTexts, propose, propose_draft, refusal_text, refuse
+from cli.office.web.answers import GoTo, Message, Page, PageRequest, in_address, page, path_of
+from cli.office.web.render import day
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from cli.terminal.advice import problem_text
+from pledger.drafts.cells import clean
+from pledger.drafts.rows import Row
+from pledger.i18n import family_languages, say
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.pupils.class_moves import (
+    doubts_about,
+    move_pupils,
+    next_class,
+    plan_move,
+)
+from pledger.workspace.pupils.enrolment import (
+    ListedChild,
+    ShownNotice,
+    draft_same_child,
+    read_enrolment,
+    record_enrolment,
+)
+from pledger.workspace.recording.plan import make_plan, record_plan
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.register import PupilNames
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+ENTRIES = ("transfer", "new", "re_entry")
+"""Reasons for an enrolment: the child changes the school, enters a school for the first time, or returns."""
+
+
+@routes.form("add")
+@routes.get("add/{in_class}")
+def add_pupil(office: Office, sent: PageRequest) -> Job:
+    """Show the form for a new pupil. If it is filled in, check the child like a row of a class list."""
+    notice = shown_notice(office, sent)
+    if not sent.text("name") or sent.text("change") or notice is None:
+        return _new_pupil_form(office, sent, is_wrong=bool(sent.text("name") and notice is None))
+    session = yield say("Asking the server")
+    typed = {name: clean(sent.text(name)) for name in ("name", "local_id", "class", "date", "entry_type")}
+    row = Row(file="", number=0, cells=typed, cell="1")
+    enrolment = read_enrolment(session, [row], notice, {"1": True} if sent.text("is_another") else {})
+    [child] = enrolment.children
+    if child.is_open:
+        return _new_pupil_form(office, sent, child=child)
+    shown = ProposalTexts(
+        title=say("Enrol {name}", typed["name"]),
+        back=path_of(child.pupil),
+        form="add",
+        typed={name: sent.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
+        done=say("Now make the family's slip: the button is beside the report card."),
+    )
+    if not child.is_chosen:
+        return refuse(shown, child.text or say("{name} is enrolled already.", child.pupil.name))
+    plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
+    if plan.problems:
+        return refuse(shown, *map(problem_text, plan.problems))
+    rows = [
+        (say("Class"), "", child.row.cells["class"]),
+        (say("First day in the class"), "", day(child.row.cells["date"])),
+        (say("Number"), "", child.pupil.local_id),
+    ]
+    sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
+    return propose(office, session, shown, plan.records, sign, rows)
+
+
+def shown_notice(office: Office, sent: PageRequest) -> ShownNotice | None:
+    """Return the privacy notice that the family was shown: the uploaded file, the model notice, or the last
+    notice used.
+
+    None without a notice, or without a valid day on which the family was shown the notice.
+    """
+    known, file = last_notice(office.seen()), sent.files.get("notice")
+    text_hash = file.sha256 if file else known[0] if known else b""
+    with suppress(ValueError):
+        shown_on = datetime.date.fromisoformat(sent.text("shown_on"))
+        if sent.text("is_model") and not file and shown_on <= office.today:
+            return model_of(office).keep(office.home, shown_on)
+        if text_hash and shown_on <= office.today:
+            return ShownNotice(text_hash=text_hash, shown_on=shown_on)
+    return None
+
+
+def last_notice(seen: WorkspaceView) -> tuple[bytes, str] | None:
+    """Return the hash of the notice that a family was shown last, and the day (ISO)."""
+    shown = [record.fields for record in seen.recent("notice")]
+    last = max(shown, key=lambda fields: str(fields["shown_on"]), default=None)
+    return (bytes.fromhex(last["text_hash"]), last["shown_on"]) if last else None
+
+
+def _new_pupil_form(
+    office: Office, sent: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
+) -> Page:
+    """Return the page with the form for a new pupil, with the typed values.
+
+    If ``child`` is given, the page asks a question about this child. ``is_wrong``: the notice or its day is
+    missing.
+    """
+    seen = office.seen()
+    classes = {class_address(school_class): school_class.name for school_class in classes_of(seen.register)}
+    return page(
+        "add.html",
+        local_id=sent.text("local_id"),
+        classes=[*classes.values()],
+        name=sent.text("name"),
+        class_name=sent.text("class") or classes.get(sent.text("in_class"), ""),
+        date=sent.text("date") or office.today.isoformat(),
+        entry_type=sent.text("entry_type") or ENTRIES[0],
+        entries=ENTRIES,
+        has_patronymics="ru" in family_languages(seen.record_schema),
+        shown_on=sent.text("shown_on") or office.today.isoformat(),
+        notice=last_notice(seen),
+        is_model=bool(sent.text("is_model")),
+        child=child,
+        is_wrong=is_wrong,
+        status=422 if is_wrong else 200,
+    )
+
+
+FIRST_SCHOOL_DAY = (9, 1)
+"""Month and day on which a school year begins."""
+
+
+@routes.form("pupils/{pupil}/twice", pupil_in)
+def join_pupils(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """Ask for the second local id of a child who was enrolled twice, then propose the record that says so."""
+    seen, title = office.seen(), say("Enrolled twice")
+    other = pupil_at(seen, sent.text("other"))
+    if other is None:
+        return pupil_page("twice.html", pupil, title=title, classes=other_pupils(seen, pupil))
+    session = yield say("Asking the server")
+    draft = draft_same_child(session, pupil, other)
+    rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
+    return propose_draft(office, session, shown_of(pupil, title), draft, rows=rows)
+
+
+@routes.form("pupils/{pupil}/name", pupil_in)
+def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """Give a pupil another name or class. No record contains a name, so a new name needs no signature."""
+    name, to_class = clean(sent.text("name")), sent.text("to")
+    if not name:
+        classes = [one.name for one in classes_of(office.seen().register) if one.school == pupil.school]
+        title = say("Another class or name")
+        return pupil_page("name.html", pupil, title=title, classes=classes, today=office.today)
+    session = yield say("Asking the server")
+    current = session.register.pupils[pupil.local_id]
+    needs_slip = name != current.name and bool(current.slip)
+    if name != current.name:
+        session.rename(current, name)
+    if to_class not in ("", pupil.class_name):
+        advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
+        shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
+        return _propose_move(office, session, shown, [pupil], to_class, sent.text("date"))
+    if needs_slip:
+        return GoTo(f"{path_of(pupil)}/slip/renamed")
+    return GoTo(path_of(pupil), Message(say("The name is changed.")))
+
+
+@routes.form("class/{class}/up")
+def move_up(office: Office, sent: PageRequest) -> Job:
+    """Ask which pupils of a class move up, and into which class; then propose the records."""
+    seen = office.seen()
+    school_class = class_in(sent, seen.register)
+    if school_class is None:
+        return GoTo("classes")
+    name, class_page = school_class.name, f"class/{sent.text('class')}"
+    pupils = [pupil for pupil in of_class(seen.register, school_class) if pupil.is_here]
+    ticked = set(" ".join(sent.texts("chosen")).split())
+    chosen = [pupil for pupil in pupils if in_address(pupil.pseudonym) in ticked]
+    to_class, day = sent.text("to"), sent.text("date")
+    if sent.text("change") or not (chosen and to_class and day):
+        return page(
+            "move.html",
+            class_name=name,
+            class_page=class_page,
+            pupils=[(pupil, in_address(pupil.pseudonym), not chosen or pupil in chosen) for pupil in pupils],
+            to=to_class or next_class(name),
+            date=day or _first_day(office.today, pupils),
+        )
+    session = yield say("Asking the server")
+    typed = {"to": to_class, "date": day, "chosen": " ".join(sent.texts("chosen"))}
+    shown = ProposalTexts(say("Move up"), back="classes", form=f"{class_page}/up", typed=typed)
+    return _propose_move(office, session, shown, chosen, to_class, day)
+
+
+def _propose_move(
+    office: Office, session: Session, shown: ProposalTexts, chosen: Sequence[Pupil], to_class: str, day: str
+) -> Page:
+    """Return the page that proposes to move pupils to a class, or the reasons against the move."""
+    pupils = {pupil.local_id: session.register.pupils[pupil.local_id] for pupil in chosen}
+    move = move_pupils(session, [*pupils.values()], to_class, day)
+    plan = plan_move(session, move)
+    if plan.foreseen and plan.problems:
+        wrong = [(pupils[one.local_id], why) for one, why in plan.foreseen.findings() if why in plan.problems]
+        if day > office.today.isoformat():
+            early = say("That day has not come yet. Prepare the move under «The new school year».")
+            return refuse(shown, early)
+        if all(problem.code == "record.identity" for _, problem in wrong):
+            return refuse(shown, say("They joined their present class on that day. Choose a later day."))
+        return refuse(shown, *(f"{pupil.name}: {refusal_text(problem)}" for pupil, problem in wrong))
+    rows = [(pupil.name, pupil.class_name, move.classes[pupil.pseudonym]) for pupil in pupils.values()]
+    sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
+    return propose(office, session, shown, plan.records, sign, rows, doubts_about(session, move))
+
+
+def _first_day(today: datetime.date, pupils: Sequence[Pupil]) -> str:
+    """Return the first day (ISO) of this school year as a default date; "" if a pupil has moved up since."""
+    first = datetime.date(today.year, *FIRST_SCHOOL_DAY)
+    first = first if first <= today else first.replace(year=today.year - 1)
+    return "" if any(pupil.since >= first.isoformat() for pupil in pupils) else first.isoformat()

@@ -1,0 +1,244 @@
+"""Enters forms that families have signed on paper. A form holds a single request about a child."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from cli.office.pages.pupils import NOTHING, pupil_in, pupil_page, rows_about, written_by_hand
+from cli.office.pages.records import shown_of
+from cli.office.pages.signing import propose_wish
+from cli.office.pages.slips import PrintJob
+from cli.office.parts.fields import value_said
+from cli.office.parts.printouts import PrintedSheet, blank_form, wish_sheet
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
+from cli.office.web.render import day
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.records.record_types import school_year
+from ledger.records.requests import PAPER
+from ledger.sentence import Sentence
+from pledger.errors import Usage
+from pledger.i18n import say, translated
+from pledger.spoken import spoken
+from pledger.workspace.families.forms import (
+    ENDED,
+    OUTSIDE,
+    REASONS,
+    EnteredRequest,
+    consent_arguments,
+    describe_signer,
+    enter,
+    erasable,
+    family_of,
+    find_slip,
+    sentences_for_family,
+)
+from pledger.workspace.families.shares import SharingTerms
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+YEARS = 5
+"""Number of school years in the list from which a family can have records erased."""
+_TITLES = {
+    "restrict": Sentence("Show or record less"),
+    "erase": Sentence("Have records erased"),
+    "allow": Sentence("Show records to another agency"),
+    "dispute": Sentence("A record is wrong"),
+    "withdraw": Sentence("Take back an earlier wish"),
+}
+"""Wish to the title of its form."""
+_UNTOLD = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
+"""Fields of an act that the page leaves out or shows in another column."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FamilyRequests:
+    """A family's earlier requests (``acts``) and slips, as the node has reported them."""
+
+    acts: Sequence[Mapping[str, Any]]
+    slips: Sequence[Mapping[str, Any]]
+
+
+@routes.get("pupils/{pupil}/paper", pupil_in)
+def choose_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Show the page that asks which request a family's signed paper form contains."""
+    return pupil_page("paper.html", pupil, title=say("A signed form"), titles=_TITLES)
+
+
+@routes.get("pupils/{pupil}/blank", pupil_in)
+def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Print an empty form for the family."""
+    own = f"pupils/{in_address(pupil.pseudonym)}/paper"
+    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
+    return GoTo(f"print/{office.keep(printing)}")
+
+
+@routes.post("pupils/{pupil}/asked", pupil_in)
+def show_requests(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
+    seen = office.seen()
+    session = yield say("Asking the server")
+    found = family_of(session, pupil)
+    known = FamilyRequests(acts=found["acts"], slips=found["slips"])
+    return pupil_page(
+        "asked.html",
+        pupil,
+        title=say("What the family asked for"),
+        acts=[(act, in_address(act["record"]), _request_text(act, seen, pupil)) for act in known.acts],
+        slips=[(slip, in_address(slip["record"])) for slip in known.slips],
+        asked=office.keep(known),
+        endings=list(ENDED),
+    )
+
+
+def _request_text(act: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil) -> str:
+    """Describe a family's earlier request in a line, beginning with the target record, if any."""
+    fields = act["fields"]
+    about = [
+        line for signed, _, line in rows_about(seen, pupil) if signed.record.hash == _target_record(fields)
+    ]
+    told = [value_said(name, fields) for name in fields if name not in _UNTOLD]
+    return ", ".join(filter(None, [*about, *told]))
+
+
+def _target_record(fields: Mapping[str, Any]) -> bytes:
+    """Return the hash of the record that a family's request is about; empty bytes if there is none."""
+    target = fields.get("target", b"")
+    return bytes.fromhex(target) if isinstance(target, str) else target
+
+
+@routes.form("pupils/{pupil}/paper/{wish}", pupil_in)
+def enter_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """Show the form for a family's paper request, such as an erasure. Once filled in, confirm and send it."""
+    seen, name, scan = office.seen(), sent.text("wish"), sent.files.get("form")
+    if name not in _TITLES:
+        return NOTHING
+    title = translated(_TITLES[name])
+    if scan is None or not sent.text("signed_on"):
+        return _wish_form(office, sent, pupil, name, title)
+    session = yield say("Reading the form")
+    arguments = _arguments(office, session, seen, sent, pupil, name)
+    number = arguments.pop("number", "")
+    told = sentences_for_family(session, name, arguments, number)
+    slip = find_slip(session, pupil, sent.text("slip"))
+    signed = {"scan": scan.sha256, "signed_on": sent.text("signed_on"), "slip": slip}
+
+    def write(session: Session) -> GoTo:
+        """Send the wish to the node, and print the page for the family."""
+        made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
+        return _go_to_print(office, pupil, wish_sheet(session, pupil, told, made), made)
+
+    about = _record_in(arguments, seen, pupil, office.kept(sent.text("asked"), FamilyRequests))
+    rows = [(title, "", about) if about else (say("The family wants"), "", translated(told[0]))]
+    if slip:
+        rows.append((say("Signed by"), "", translated(describe_signer(slip))))
+    return propose_wish(office, shown_of(pupil, title), write, rows)
+
+
+def _record_in(
+    arguments: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil, known: FamilyRequests | None
+) -> str:
+    """Return the text of the record or earlier wish that a form is about; "" if there is none.
+
+    The form has only a number for the record.
+    """
+    if "record" not in arguments:
+        return ""
+    said = {
+        act["record"]: (act["kind"], _request_text(act, seen, pupil)) for act in (known.acts if known else ())
+    }
+    said |= {signed.record.hash: (signed.record.kind, line) for signed, _, line in rows_about(seen, pupil)}
+    kind, line = said[arguments["record"]]
+    return f"{spoken('title', kind)}: {line}"
+
+
+def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredRequest) -> GoTo:
+    """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
+    Add a note if a colleague still has to confirm the request."""
+    text = say(
+        "It is not in force yet. A colleague has to confirm it by {until}: under Classes, number {number}.",
+        day(made.until) if made.until else "",
+        made.number,
+    )
+    printing = PrintJob(
+        title=say("For the family"),
+        sheets=[sheet],
+        back=path_of(pupil),
+        notes=[text] if made.number else [],
+    )
+    return GoTo(f"print/{office.keep(printing)}")
+
+
+def _wish_form(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
+    """Return the page with the form for a family's request of the type ``name``."""
+    seen, today = office.seen(), office.today
+    others = sorted({*seen.workspace.rosters()[-1].agencies} - {seen.workspace.settings.agency})
+    return pupil_page(
+        "wish.html",
+        pupil,
+        title=title,
+        wish=name,
+        today=today,
+        last_day=today + datetime.timedelta(days=365),
+        kinds=erasable(seen.record_schema) if name == "erase" else written_by_hand(seen.record_schema),
+        years=[school_year(today.replace(year=today.year - ago, day=1)) for ago in range(YEARS)],
+        agencies=others,
+        purposes=OUTSIDE,
+        records=[row for row in rows_about(seen, pupil) if row[0].is_live and row[2]],
+        reasons=REASONS,
+        asked=sent.text("asked"),
+        act=sent.text("act"),
+    )
+
+
+def _arguments(
+    office: Office, session: Session, seen: WorkspaceView, sent: PageRequest, pupil: Pupil, name: str
+) -> dict[str, Any]:
+    """Build the arguments of a family's request ``name`` (such as erase or dispute) from the submitted form;
+    raise `Usage` if the user has left out a choice."""
+    kinds = sorted(set(sent.texts("kinds")))
+    if name in ("erase", "allow") and not kinds:
+        raise Usage("choose at least one kind of record")
+    match name:
+        case "restrict":
+            return {"scope": sent.text("scope")}
+        case "erase":
+            return {"kinds": kinds, "period": sent.text("period")}
+        case "allow":
+            until = datetime.date.fromisoformat(sent.text("until"))
+            recipient, purpose = sent.text("recipient"), sent.text("purpose")
+            return consent_arguments(
+                session, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until)
+            )
+        case "dispute":
+            found = [
+                signed.record.hash for signed, id, _ in rows_about(seen, pupil) if id == sent.text("record")
+            ]
+            reason = {"reason": sent.text("reason")}
+        case _:
+            known = office.kept(sent.text("asked"), FamilyRequests)
+            acts = known.acts if known else ()
+            found = [act["record"] for act in acts if in_address(act["record"]) == sent.text("act")]
+            reason = {}
+    if not found:
+        raise Usage("say which record is meant")
+    return {"record": found[0], **reason}
+
+
+@routes.post("pupils/{pupil}/end", pupil_in)
+def end_slip(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """End a family's access by a slip, because the slip was lost or a court has excluded its holder."""
+    known, reason = office.kept(sent.text("asked"), FamilyRequests), sent.text("reason")
+    slips = known.slips if known else ()
+    slip = next((slip for slip in slips if in_address(slip["record"]) == sent.text("slip")), None)
+    own = path_of(pupil)
+    if slip is None or reason not in ENDED:
+        return GoTo(f"{own}/paper")
+    session = yield say("Ending a slip")
+    enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[reason])
+    return GoTo(own, Message(say("The slip has ended.")))

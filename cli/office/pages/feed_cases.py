@@ -1,0 +1,138 @@
+"""Lists the open cases of the feeds from the school's journal, and takes the clerk's decisions."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from cli.office.parts.fields import line_about, line_of_fields
+from cli.office.web.answers import Answer, GoTo, PageRequest, page
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.records.record_types import check_fields
+from ledger.sentence import Sentence, unpack
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.spoken import spoken
+from pledger.workspace.feed.decisions import decide_cases, open_cases
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.feed_cases import CaseReason, FeedCase, received_lists
+
+routes = Routes()
+SHOWN_MAX = 500
+"""Most cases of one reason on the page. The next cases appear when these are decided."""
+SILENT_MS = 3 * 86_400_000
+"""Time without a run after which the first page warns. A long weekend passes without a warning."""
+
+_GROUPS: Mapping[CaseReason, tuple[str, str]] = {
+    "held": (
+        Sentence("The journal has changed many records at once, and signs nothing until you decide"),
+        Sentence("Let the journal correct the ticked"),
+    ),
+    "conflict": (
+        Sentence("The journal differs from a person's record"),
+        Sentence("Correct the ticked as in the journal"),
+    ),
+    "missing": (
+        Sentence("Missing in the journal: deleted there, or only hidden"),
+        Sentence("Withdraw the ticked records"),
+    ),
+    "withdrawn": (Sentence("Withdrawn before, and still in the journal"), Sentence("Sign the ticked again")),
+    "doubt": (Sentence("To be checked before signing"), Sentence("The ticked are right: sign them")),
+    "pupil": (
+        Sentence("Unknown pupils: add the pupil or change the name, and the next run takes the rows"),
+        "",
+    ),
+    "unclear": (Sentence("Not understood: correct this in the journal, or in the school's lists"), ""),
+}
+"""For each reason: the heading, and the button by which the ledger follows the journal."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShownFeedCase:
+    """A case in words. Pupil and record come from this computer's data, not from the feed."""
+
+    name: str
+    source: str
+    pupil: str
+    in_journal: str
+    in_ledger: str
+    texts: list[str]
+
+
+def _shown(seen: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
+    """Put a case into words; None for a missing record that this computer lacks or hides."""
+    pupil, held = seen.register.with_pupil(case.pseudonym), seen.history.find(case.pseudonym, case.record)
+    record = held.record if held else None
+    if case.reason == "missing":
+        if record is None:
+            return None
+        record = seen.history.newest(record)
+    in_ledger = say("not on this computer") if case.record and held is None else ""
+    in_journal = case.written
+    kind = seen.record_schema.kinds.get(case.kind)
+    if kind and check_fields(kind, dict(case.fields)):  # forged, or of an older record schema
+        in_journal = ", ".join(map(str, case.fields.values()))
+    elif kind:
+        in_journal = (
+            f"{spoken('title', case.kind)}: {line_of_fields(case.kind, case.fields, seen.record_schema)}"
+        )
+    if record is not None:
+        in_ledger = f"{spoken('title', record.kind)}: {line_about(record, seen.record_schema)}"
+    return ShownFeedCase(
+        name=case.name,
+        source=source,
+        pupil=f"{pupil.name}, {pupil.class_name}" if pupil else "",
+        in_journal=in_journal,
+        in_ledger=in_ledger,
+        texts=[unpack(text) for text in case.texts],
+    )
+
+
+def journal_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
+    """Return the number of open cases, and each source that fails or is silent with its last good run."""
+    now_ms = int(office.now().timestamp() * 1000)
+    lists = [item for sent in received_lists(seen.store).values() for item in sent.items()]
+    return {
+        "cases": len(open_cases(seen.store)),
+        "failing": [
+            (source, listed.read_ms or listed.tried_ms)
+            for source, listed in lists
+            if listed.tried_ms > listed.read_ms or now_ms - listed.read_ms > SILENT_MS
+        ],
+    }
+
+
+@routes.get("journal")
+def show_cases(office: Office, _: PageRequest) -> Answer:
+    """Show the open cases by their reason, each with a box to tick."""
+    seen, groups = office.seen(), []
+    cases = sorted(open_cases(seen.store), key=lambda one: one.case.pseudonym)
+    for reason, (heading, button) in _GROUPS.items():
+        of_reason = [one for one in cases if one.case.reason == reason]
+        rows = [row for source, case in of_reason[:SHOWN_MAX] if (row := _shown(seen, source, case))]
+        if rows:
+            rows.sort(key=lambda row: (row.pupil, row.in_journal, row.in_ledger))
+            groups.append(
+                {
+                    "reason": reason,
+                    "heading": heading,
+                    "button": button,
+                    "rows": rows,
+                    "count": len(of_reason),
+                }
+            )
+    return page("journal.html", groups=groups)
+
+
+@routes.post("journal/decide")
+def decide(office: Office, sent: PageRequest) -> Job:
+    """Let the ledger follow the journal in the ticked cases, or leave the ledger unchanged."""
+    choice, _, which = sent.text("do").partition(":")
+    names = sent.text("listed").split() if which.startswith("all") else sent.texts("case")
+    if not names:
+        raise Usage("tick at least one row")
+    session = yield say("The school's journal")
+    decide_cases(session, names, "follow" if choice == "follow" else "leave")
+    return GoTo("journal")

@@ -1,0 +1,74 @@
+"""Lists the records that the node calls destroyed without proof, and takes a person's decision on them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from cli.office.web.answers import Answer, GoTo, PageRequest, page
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.days import day_of
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.spoken import spoken
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.sync.erasures import Case
+from pledger.workspace.sync.session import erasures_of
+
+routes = Routes()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShownCase:
+    """A case in words. The content of its records is not shown."""
+
+    case: Case
+    pupil: str
+    class_name: str
+    records: str
+    since: str
+    """The day (ISO) on which the records were hidden."""
+
+
+def _shown(seen: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
+    """Put cases into words, sorted by class and name."""
+    pupils = {pupil.pseudonym: pupil for pupil in (*seen.register.withdrawn, *seen.register.pupils.values())}
+    shown = [
+        ShownCase(
+            case=case,
+            pupil=pupil.name if (pupil := pupils.get(case.pseudonym)) else case.name,
+            class_name=pupil.class_name if pupil else "",
+            records=", ".join(
+                f"{spoken('title', kind)}: {count}" for kind, count in Counter(case.kinds).items()
+            ),
+            since=day_of(case.hidden_day).isoformat(),
+        )
+        for case in cases
+    ]
+    return sorted(shown, key=lambda row: (row.case.is_kept, row.class_name, row.pupil))
+
+
+@routes.get("hidden")
+def show_cases(office: Office, _: PageRequest) -> Answer:
+    """Show all cases, each with a box to tick."""
+    seen = office.seen()
+    return page("hidden.html", cases=_shown(seen, seen.cases), is_asked=False)
+
+
+@routes.post("hidden/decide")
+def decide(office: Office, sent: PageRequest) -> Job:
+    """Keep the records of the chosen cases, or destroy them after a second question."""
+    choice = sent.text("do")
+    names = sent.text("listed").split() if choice == "keep_all" else sent.texts("case")
+    if not names:
+        raise Usage("tick at least one pupil")
+    if choice == "ask":
+        seen, wanted = office.seen(), set(names)
+        cases = _shown(seen, (case for case in seen.cases if case.name in wanted))
+        return page("hidden.html", cases=cases, is_asked=True)
+    session = yield say("Hidden records")
+    erasures = erasures_of(session)
+    (erasures.destroy if choice == "destroy" else erasures.keep)(erasures.cases(names))
+    return GoTo("hidden")

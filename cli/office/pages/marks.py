@@ -1,0 +1,277 @@
+"""Takes records for many pupils from one form: a column of marks, or an achievement of several pupils."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from cli.office.pages.classes import chosen_book, class_of_year_in
+from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
+from cli.office.pages.signing import ProposalTexts, Row, doubt_text, propose, refusal_text, refuse
+from cli.office.parts.fields import FIELD, fields_of, filled, line_about, marks_of, typed_in
+from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
+from cli.office.web.render import mark_text, term_name
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.records.record import Record
+from pledger.drafts.cells import clean
+from pledger.errors import CellProblem, ListRefused
+from pledger.i18n import say
+from pledger.spoken import spoken
+from pledger.workspace.model.gradebook import SchoolClass, given_mark, mark_fields
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, MendedRecord, check_mends
+from pledger.workspace.recording.typed import TypedList, check_typed, record_typed
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+MARKS = "subject_result"
+
+
+# A column of marks
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MarkCell:
+    """A pupil's cell in the column."""
+
+    pupil: Pupil
+    address: str
+    recorded: Record | None
+    was: str
+    """The mark that the cell had when the form was first shown. A colleague may have corrected it since."""
+    typed: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MarkColumn:
+    """The marks of a class in one subject and term."""
+
+    class_name: str
+    class_page: str
+    form: str
+    year: str
+    term: str
+    subject: str
+    scale: str
+    cells: Sequence[MarkCell]
+
+    @property
+    def title(self) -> str:
+        """Subject and term, in words."""
+        return f"{self.subject}, {term_name(self.term)}"
+
+    @property
+    def form_values(self) -> dict[str, str]:
+        """The values of the form, by the names of its fields."""
+        values = {"subject": self.subject, "term": self.term, "scale": self.scale}
+        for cell in self.cells:
+            values |= {f"mark-{cell.address}": cell.typed, f"was-{cell.address}": cell.was}
+        return values
+
+    def fields(self, value: str) -> dict[str, str]:
+        """Return the fields of a new mark."""
+        return mark_fields(self.year, self.term, self.subject, self.scale, value)
+
+
+@routes.post("marks/{class}/{year}", class_of_year_in)
+def type_marks(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
+    """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
+    column = _column_of(office, sent, school_class)
+    if column is None:
+        return GoTo(f"class/{sent.text('class')}")
+    if not sent.text("check"):
+        return _column_page(office, column, {})
+    return office.begin(say("Asking the server"), partial(_propose_marks, office, column))
+
+
+def _column_of(office: Office, sent: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
+    """Return the column that a form names, with the typed marks; None without a subject or pupils."""
+    seen, term, named = office.seen(), sent.text("term"), clean(sent.text("subject"))
+    book, end = chosen_book(office, sent)
+    marks, subject = book.of_class(school_class, end), seen.lists.subject(named) or named
+    if marks is None or not subject or term not in book.terms:
+        return None
+    pupils = [row.pupil for row in marks.pupils if not row.left]
+    of_subject = [
+        (pseudonym, mark.term, held.record)
+        for pseudonym, records in seen.in_year(pupils, book.year).items()
+        for held in records
+        if (mark := given_mark(held.record)) and mark.subject == subject
+    ]
+    recorded = {pseudonym: record for pseudonym, its_term, record in of_subject if its_term == term}
+    similar = [*recorded.values()] or [record for *_, record in of_subject] or seen.recent(MARKS)
+    year_path = book.year.replace("/", "-")
+    return MarkColumn(
+        class_name=school_class.name,
+        class_page=f"class/{sent.text('class')}/{year_path}/{term}",
+        form=f"marks/{sent.text('class')}/{year_path}",
+        year=book.year,
+        term=term,
+        subject=subject,
+        scale=sent.text("scale") or (similar[-1].fields["scale"] if similar else ""),
+        cells=[_cell_of(sent, pupil, recorded.get(pupil.pseudonym)) for pupil in pupils],
+    )
+
+
+def _cell_of(sent: PageRequest, pupil: Pupil, recorded: Record | None) -> MarkCell:
+    address = in_address(pupil.pseudonym)
+    if f"mark-{address}" in sent.fields:
+        was, typed = sent.text(f"was-{address}"), clean(sent.text(f"mark-{address}"))
+    else:
+        was = typed = recorded.fields["value"] if recorded else ""
+    return MarkCell(pupil=pupil, address=address, recorded=recorded, was=was, typed=typed)
+
+
+def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]) -> Page:
+    """Return the form with the column. ``faults`` are the errors of cells, by pseudonym."""
+    seen = office.seen()
+    kind = seen.record_schema.kinds[MARKS]
+    return page(
+        "marks.html",
+        column=column,
+        faults=faults,
+        scales=kind.schema["properties"]["scale"]["enum"],
+        marks=marks_of(kind, column.scale, seen.lists),
+        status=422 if faults else 200,
+    )
+
+
+def _propose_marks(office: Office, column: MarkColumn, session: Session) -> Page:
+    """Propose all new and changed marks under one signature, or show the column again with the errors."""
+    changed = [cell for cell in column.cells if cell.typed != cell.was]
+    new = [(cell.pupil, column.fields(cell.typed)) for cell in changed if cell.typed and not cell.recorded]
+    listed = check_typed(session, MARKS, new, column.title)
+    mends, faults = _corrections(session, column, changed)
+    faults |= {pupil.pseudonym: refusal_text(problem) for pupil, problem in listed.problems}
+    if faults:
+        return _column_page(office, column, faults)
+    check_mends(session, [mend for _, mend in mends])
+    shown = ProposalTexts(
+        title=column.title,
+        about=say("Class {name}", column.class_name),
+        back=column.class_page,
+        form=column.form,
+        typed=column.form_values,
+    )
+    rows = [
+        *(
+            (office.name_of(pupil), mark_text(mend.old.fields), mark_text(mend.new[0].fields))
+            for pupil, mend in mends
+        ),
+        *((office.name_of(pupil), "", mark_text(record.fields)) for pupil, record in listed.new),
+    ]
+    return _propose_list(office, session, shown, listed, rows, [mend.new[0] for _, mend in mends])
+
+
+def _corrections(
+    session: Session, column: MarkColumn, changed: Iterable[MarkCell]
+) -> tuple[list[tuple[Pupil, MendedRecord]], dict[bytes, str]]:
+    """Return the corrections for changed cells that have a mark, and the errors by pseudonym."""
+    cells = [(cell, cell.recorded) for cell in changed if cell.recorded]
+    mender = Corrector(session)
+    mends, faults = list[tuple[Pupil, MendedRecord]](), dict[bytes, str]()
+    for cell, old in cells:
+        if not cell.typed:
+            faults[cell.pupil.pseudonym] = say("To take a mark back, press it in the table of the class.")
+            continue
+        try:
+            values = {"value": cell.typed, "scale": column.scale}
+            mend = mender.correct(old, values, DEFAULT_REASON, column.title)
+            check_mends(session, [mend], offline=True)
+            mends += [(cell.pupil, mend)] if mend.new else []
+        except ListRefused as error:
+            faults[cell.pupil.pseudonym] = refusal_text(error.problems[0])
+    return mends, faults
+
+
+def _propose_list(
+    office: Office,
+    session: Session,
+    shown: ProposalTexts,
+    listed: TypedList,
+    rows: Sequence[Row],
+    corrections: Sequence[Record] = (),
+) -> Page:
+    """Return the page that proposes typed records, with the doubts and the pupils who have the record."""
+    notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
+    notes += _by_text((pupil, say("This is recorded already.")) for pupil in listed.known)
+    records = [*corrections, *(record for _, record in listed.new)]
+    if not records:
+        return refuse(shown, *notes or [say("Nothing changes: the record says this already.")])
+    if not listed.is_checked:
+        notes.append(say("The server does not answer. It will check the record later."))
+    sign = partial(record_typed, records=records, title=shown.title)
+    return propose(office, session, shown, records, sign, rows, notes)
+
+
+def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
+    """Return each text once, after the names of the pupils concerned."""
+    names = dict[str, list[str]]()
+    for pupil, text in findings:
+        names.setdefault(text, []).append(pupil.name)
+    return [f"{', '.join(pupils)}: {text}" for text, pupils in names.items()]
+
+
+# An achievement of several pupils
+
+
+@routes.post("achievement/{class}")
+def choose_kind(office: Office, sent: PageRequest) -> Answer:
+    """Lead to the form for an achievement of the chosen kind."""
+    return GoTo(f"achievement/{sent.text('class')}/{sent.text('kind')}")
+
+
+@routes.form("achievement/{class}/{kind}")
+def add_achievement(office: Office, sent: PageRequest) -> Job:
+    """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
+    seen, kind = office.seen(), sent.text("kind")
+    if kind not in achievement_kinds(seen):
+        return NOTHING
+    ticked, typed = set(" ".join(sent.texts("chosen")).split()), typed_in(sent)
+    pupils = [pupil for pupil in seen.register.pupils.values() if in_address(pupil.pseudonym) in ticked]
+    if not (typed and pupils) or sent.text("change"):
+        return _achievement_page(office, sent, ticked, ())
+    values = {f"{FIELD}{name}": text for name, text in typed.items()}
+    shown = ProposalTexts(
+        title=spoken("title", kind),
+        back=f"class/{sent.text('class')}",
+        form=f"achievement/{sent.text('class')}/{kind}",
+        typed={**values, "chosen": " ".join(ticked)},
+    )
+    session = yield say("Asking the server")
+    listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
+    if listed.problems:
+        return _achievement_page(office, sent, ticked, listed.problems)
+    rows = [
+        (office.name_of(pupil), "", line_about(record, session.record_schema)) for pupil, record in listed.new
+    ]
+    return _propose_list(office, session, shown, listed, rows)
+
+
+def _achievement_page(
+    office: Office, sent: PageRequest, ticked: set[str], problems: Sequence[tuple[Pupil, CellProblem]]
+) -> Page:
+    seen, kind, typed = office.seen(), sent.text("kind"), typed_in(sent)
+    fields = fields_of(seen.record_schema.kinds[kind], seen.recent(kind), office.today, seen.lists)
+    names = {field.name for field in fields}
+    of_fields = [problem for _, problem in problems if problem.column in names]
+    faults = _by_text((pupil, refusal_text(one)) for pupil, one in problems if one.column not in names)
+    if typed and not ticked:
+        faults.append(say("Tick at least one pupil."))
+    return page(
+        "achievement_form.html",
+        title=spoken("title", kind),
+        form=f"achievement/{sent.text('class')}/{kind}",
+        own_class=sent.text("class"),
+        fields=filled(fields, typed, ListRefused(of_fields) if of_fields else None),
+        faults=faults,
+        ticked=ticked,
+        classes=[
+            (school_class.name, class_address(school_class), pupils)
+            for school_class in classes_of(seen.register)
+            for pupils in [[pupil for pupil in of_class(seen.register, school_class) if pupil.is_here]]
+        ],
+        status=422 if faults or of_fields else 200,
+    )

@@ -1,0 +1,311 @@
+"""Leads through the change of school years: a draft from June on, then a signature for each step."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import date
+from functools import partial
+
+from cli.office.pages.enrolment import last_notice, shown_notice
+from cli.office.pages.pupils import class_address, class_of, in_order
+from cli.office.pages.signing import ProposalTexts, propose, refusal_text, refuse
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page
+from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.render import day, word
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from cli.terminal.advice import problem_text
+from ledger.sentence import Sentence
+from pledger.drafts.cells import clean
+from pledger.drafts.rows import Draft, WriterContext
+from pledger.errors import ListRefused, Usage
+from pledger.i18n import say, translated
+from pledger.workspace.model.gradebook import SchoolClass
+from pledger.workspace.model.pupil import Pupil, some_of
+from pledger.workspace.pupils.class_moves import Move, check_enrolments_unchanged, draft_move
+from pledger.workspace.pupils.enrolment import ShownNotice, draft_leaving, read_enrolment, record_enrolment
+from pledger.workspace.pupils.new_year import (
+    PREPARED_FROM_MONTH,
+    Step,
+    YearDraft,
+    check_draft,
+    progress_of,
+    read_draft,
+    usual_step,
+    write_draft,
+)
+from pledger.workspace.recording.plan import make_plan, record_plan, send_first
+from pledger.workspace.recording.submit import Recording
+from pledger.workspace.store.register import PupilNames, Register
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+PAGE = "year"
+STAY = "stay"
+"""The answer that the pupils whom the new class list lacks do not leave."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClassSteps:
+    """A class in the form: the step of most pupils, and each pupil with a different step or none."""
+
+    name: str
+    address: str
+    step: Step
+    pupils: Sequence[tuple[Pupil, Step]]
+
+
+def _draft_of(office: Office, session: Session | None = None) -> YearDraft:
+    source = session or office.seen()
+    return read_draft(source.store, source.register, source.record_schema, office.today)
+
+
+def _with_steps(register: Register, draft: YearDraft) -> list[tuple[Pupil, Step]]:
+    """Return the pupils who have a step, by class and name."""
+    pupils = in_order(pupil for pupil in register.pupils.values() if pupil.pseudonym in draft.steps)
+    return [(pupil, draft.steps[pupil.pseudonym]) for pupil in pupils]
+
+
+def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
+    by_class = dict[SchoolClass, list[tuple[Pupil, Step]]]()
+    for pupil, step in _with_steps(register, draft):
+        by_class.setdefault(class_of(pupil), []).append((pupil, step))
+    return [
+        ClassSteps(
+            name=school_class.name,
+            address=class_address(school_class),
+            step=usual,
+            pupils=[(pupil, Step() if step == usual else step) for pupil, step in members],
+        )
+        for school_class, members in by_class.items()
+        for usual in [usual_step(step for _, step in members)]
+    ]
+
+
+@routes.get("year")
+def show_year(office: Office, sent: PageRequest) -> Answer:
+    """Show the draft, and the steps that can be signed."""
+    return _page(office, _draft_of(office))
+
+
+def _page(office: Office, draft: YearDraft, *, trouble: Trouble | None = None) -> Page:
+    seen = office.seen()
+    here = in_order(pupil for pupil in seen.register.pupils.values() if pupil.is_here)
+    year_end = date(draft.year + 1, 6, 30)
+    rights_end = office.last_day_of_rights(lambda day: day < year_end)
+    return page(
+        "new_year.html",
+        draft=draft,
+        classes=_class_steps(seen.register, draft),
+        exit_types=seen.record_schema.kinds["transfer"].schema["properties"]["exit_type"]["enum"],
+        progress=progress_of(seen.register, draft, office.today),
+        unlisted=_unlisted(here, draft),
+        overtaken=[pupil for pupil in here if pupil.pseudonym in draft.overtaken],
+        repeating=[pupil for pupil in here if draft.is_repeating(pupil)],
+        next_from=date(draft.year + 1, PREPARED_FROM_MONTH, 1),
+        notice=last_notice(seen) if draft.newcomers else None,
+        rights_end=rights_end,
+        needs_renewal=rights_end is not None and rights_end < year_end,
+        trouble=trouble,
+        status=422 if trouble else 200,
+    )
+
+
+def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
+    """Return the ``pupils`` who are missing from the new class list and are not leaving."""
+    return [
+        pupil
+        for pupil in pupils
+        if pupil.is_here and pupil.pseudonym in draft.unlisted
+        if not draft.steps.get(pupil.pseudonym, Step()).exit_type
+    ]
+
+
+@routes.post("year")
+def save_draft(office: Office, sent: PageRequest) -> Job:
+    """Store the days and the steps in the form. Nothing is signed."""
+    session = yield say("Saving the draft")
+    draft = _typed_draft(sent, session.register, _draft_of(office, session))
+    try:
+        check_draft(draft)
+    except Usage as error:
+        return _page(office, replace(draft, is_saved=False), trouble=trouble_of(error))
+    write_draft(session.store, draft)
+    told = Message(say("The draft is saved. Nothing is signed yet."))
+    return GoTo(PAGE, told)
+
+
+def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
+    """Return the draft with the values in the form.
+
+    A pupil whom the form lacks, or has in another class than the class register, keeps the step.
+    """
+    steps = dict(draft.steps)
+    for shown in _class_steps(register, draft):
+        usual = _typed_step(sent, shown.address, shown.step)
+        for pupil, step in shown.pupils:
+            address = f"{shown.address}-{in_address(pupil.pseudonym)}"
+            if f"to-{address}" in sent.fields:
+                own = _typed_step(sent, address, step)
+                has_own_way = own.class_name or own.exit_type
+                steps[pupil.pseudonym] = own if has_own_way else usual._replace(day=own.day or usual.day)
+    unlisted, answer = _unlisted(register.pupils.values(), draft), sent.text("unlisted")
+    if answer not in ("", STAY):
+        unchanged = (
+            pupil for pupil in unlisted if steps.get(pupil.pseudonym) == draft.steps.get(pupil.pseudonym)
+        )
+        steps |= {pupil.pseudonym: Step(exit_type=answer) for pupil in unchanged}
+    dropped = sent.texts("dropped")
+    return replace(
+        draft,
+        is_saved=True,
+        last_day=sent.text("last_day") or draft.last_day,
+        first_day=sent.text("first_day") or draft.first_day,
+        steps=steps,
+        newcomers=tuple(child for child in draft.newcomers if in_address("/".join(child)) not in dropped),
+        unlisted=() if answer else draft.unlisted,
+        overtaken=(),
+    )
+
+
+def _typed_step(sent: PageRequest, address: str, shown: Step) -> Step:
+    """Return the step in a row of the form.
+
+    If the row has a class and a way of leaving, the changed field counts.
+    """
+    class_name, exit_type = clean(sent.text(f"to-{address}")), sent.text(f"exit-{address}")
+    own_day = sent.text(f"day-{address}")
+    is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
+    if own_day == shown.day and is_leaving != bool(shown.exit_type):
+        own_day = ""  # a first day is no last day
+    return Step(exit_type=exit_type, day=own_day) if is_leaving else Step(class_name, day=own_day)
+
+
+@routes.post("year/check")
+def check_step(office: Office, sent: PageRequest) -> Job:
+    """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
+    name, notice = sent.text("step"), shown_notice(office, sent)
+    if name not in ("leave", "move", "enrol"):
+        return GoTo(PAGE)
+    session = yield say("Asking the server")
+    draft = _draft_of(office, session)
+    titles = {"leave": say("Leavers"), "move": say("Move up"), "enrol": say("New pupils")}
+    shown = ProposalTexts(title=titles[name], back=PAGE)
+    progress = progress_of(session.register, draft, office.today)
+    if not draft.is_saved:
+        return refuse(shown, say("Look through the draft and save it first."))
+    if not progress[name].due and progress[name].later:
+        return refuse(shown, say("This can be signed from {day} on.", day(progress[name].next_day)))
+    if not progress[name].due:
+        return refuse(shown, say("This is recorded already."))
+    if name == "enrol" and (progress["leave"].due or progress["move"].due):
+        return refuse(shown, say("Sign for the leavers and the classes first."))
+    if name == "enrol":
+        return _propose_newcomers(office, session, shown, draft, notice)
+    return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
+
+
+def _propose_steps(
+    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, *, are_leaving: bool
+) -> Page:
+    """Propose the records that are due, either for the leavers or for the pupils who stay."""
+    pairs = [
+        (pupil, step)
+        for pupil, step in _with_steps(session.register, year)
+        if bool(step.exit_type) == are_leaving
+        and year.day_of(pupil, office.today) <= office.today.isoformat()
+    ]
+    drafts, faults = list[Draft](), list[str]()
+    writer = session.writer()
+    for pupil, step in pairs:
+        try:
+            drafts.append(_draft_step(writer, year, pupil, step, office.today))
+        except ListRefused as error:
+            faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
+    if faults:
+        return refuse(shown, *faults)
+    if not are_leaving and send_first(session) and not session.outbox.waiting():
+        check_enrolments_unchanged(session, Move(drafts=drafts))
+    numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
+    plan = make_plan(session, numbered, offline=False, again=True)
+    if plan.problems:
+        names = {number: pupil.name for number, (pupil, _) in enumerate(pairs, start=1)}
+        return refuse(shown, *(f"{names[fault.row or 1]}: {refusal_text(fault)}" for fault in plan.problems))
+    classes = {pupil.pseudonym: step.class_name for pupil, step in pairs if step.class_name}
+    sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes), offline=False)
+    rows = [
+        (office.name_of(pupil), pupil.class_name, f"{_step_text(step)}, {day(draft.fields['date'])}")
+        for (pupil, step), draft in zip(pairs, drafts, strict=True)
+    ]
+    notes = _doubts(year, [pupil for pupil, _ in pairs])
+    return propose(office, session, shown, plan.records, _then_storing(office, sign), rows, notes)
+
+
+def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
+    """Return a note for each group of pupils whose step may be a mistake."""
+    groups = {
+        Sentence("These pupils repeat the year"): [pupil for pupil in pupils if year.is_repeating(pupil)],
+        Sentence("The new class list lacks these pupils"): _unlisted(pupils, year),
+        Sentence("These pupils changed their class after the draft was saved"): [
+            pupil for pupil in pupils if pupil.pseudonym in year.overtaken
+        ],
+    }
+    return [
+        f"{translated(text)}: {some_of([pupil.name for pupil in group])}"
+        for text, group in groups.items()
+        if group
+    ]
+
+
+def _draft_step(writer: WriterContext, year: YearDraft, pupil: Pupil, step: Step, today: date) -> Draft:
+    if step.exit_type:
+        return draft_leaving(writer, pupil, {"exit_type": step.exit_type, "date": year.day_of(pupil, today)})
+    return draft_move(writer, pupil, step.class_name, year.day_of(pupil, today))
+
+
+def _step_text(step: Step) -> str:
+    return step.class_name or word(step.exit_type, "exit_type")
+
+
+def _propose_newcomers(
+    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, notice: ShownNotice | None
+) -> Page:
+    """Propose the enrolment of the newcomers whose first day has come."""
+    if notice is None:
+        return refuse(shown, say("Choose the notice that the family was shown, and the day."))
+    rows = [child.row(number, year.first_day) for number, child in enumerate(year.newcomers, start=1)]
+    rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
+    enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
+    plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
+    if plan.problems:
+        names: Mapping[str, str] = {row.cell: row.cells["name"] for row in rows}
+        faults = (f"{names.get(problem.cell, '')}: {problem_text(problem)}" for problem in plan.problems)
+        return refuse(shown, *faults)
+    notes = [
+        f"{child.pupil.name}: {child.text or say('enrolled already')}"
+        for child in enrolment.children
+        if child.text or not child.is_chosen
+    ]
+    table = [
+        (child.pupil.name, "", _enrolment_text(child.row.cells, child.pupil.local_id))
+        for child in enrolment.chosen
+    ]
+    sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
+    return propose(office, session, shown, plan.records, _then_storing(office, sign), table, notes)
+
+
+def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
+    return f"{cells['class']}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
+
+
+def _then_storing(office: Office, sign: Callable[[Session], Recording]) -> Callable[[Session], Recording]:
+    """Return a function that signs, and then stores the remaining steps of the draft."""
+
+    def finish(session: Session) -> Recording:
+        """Sign, and forget the signed steps, so that a later change of name or class cannot revive them."""
+        recording = sign(session)
+        write_draft(session.store, _draft_of(office, session))
+        return recording
+
+    return finish

@@ -1,0 +1,73 @@
+"""Shows the pending work after a restore of the node, and lets two of the staff confirm the list of slips."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Any
+
+from cli.office.web.answers import GoTo, Message, PageRequest, in_address, page
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.days import day_number, day_of
+from ledger.records.requests import slip_number
+from pledger.i18n import say
+from pledger.protocol.restore import SlipList
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.sync.node_recovery import LOSS_REPORT, UNRECORDED_PUPILS, ask_slips, confirm_slips
+
+routes = Routes()
+DAYS_UNRECORDED = 30
+"""Days after a restore in which the first page names the pupils whose forms did not come back."""
+
+
+def restore_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
+    """Collect for the first page whether the school waits, and the pupils whom the restore concerns."""
+    report = LOSS_REPORT.read(seen.store)
+    is_recent = report.waits or day_number(office.now().date()) <= report.day + DAYS_UNRECORDED
+    unrecorded = UNRECORDED_PUPILS.get(seen.store, report.loss) if is_recent else None
+    return {
+        "on": day_of(report.day).isoformat(),
+        "waits": report.waits,
+        "suspended": _pupils(seen, report.suspended),
+        "unrecorded": _pupils(seen, unrecorded or ()),
+    }
+
+
+def _pupils(seen: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str, str]]:
+    """Return the name and the page of each pupil. A pupil whom the class register lacks has no page."""
+    pupils = [seen.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
+    return sorted(
+        (f"{pupil.name}, {pupil.class_name}", f"pupils/{in_address(pupil.pseudonym)}/paper")
+        if pupil
+        else (say("A pupil who is not in your class register"), "")
+        for pupil in pupils
+    )
+
+
+@routes.post("restore/slips")
+def show_slips(office: Office, sent: PageRequest) -> Job:
+    """Fetch and show the school's slips that the node takes to be in force."""
+    seen = office.seen()
+    session = yield say("Asking the server")
+    session.look_after()
+    listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
+    rows = [(*_pupils(seen, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
+    return page(
+        "slip_list.html", title=say("The slips of the school"), rows=sorted(rows), listed=office.keep(listed)
+    )
+
+
+@routes.post("restore/confirm")
+def confirm_list(office: Office, sent: PageRequest) -> Job:
+    """Confirm the list of slips that the user has seen."""
+    listed = office.kept(sent.text("listed"), SlipList)
+    if listed is None:
+        return GoTo("classes")
+    session = yield say("Confirming the list of slips")
+    if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
+        told = Message(say("Now a colleague has to confirm the same list."), "wait")
+    else:
+        told = Message(say("The families' slips, shares and links work again."))
+    session.fetch_losses()
+    return GoTo("classes", told)

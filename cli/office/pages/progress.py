@@ -1,0 +1,44 @@
+"""Shows the progress of a piece of work, and then the result."""
+
+from __future__ import annotations
+
+from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
+from cli.office.web.errors import page_about
+from cli.office.web.jobs import Worker
+from cli.office.web.routes import Routes
+from cli.office.web.state import Office
+
+routes = Routes()
+QUICK_S = 0.3
+"""Seconds to wait for the end of the work before the page shows a progress bar."""
+
+
+def page_of(worker: Worker, number: str) -> Answer:
+    """Return the progress page of the background job ``number``, or the result or error of a finished job."""
+    work = worker.all.get(int(number)) if number.isdecimal() else None
+    if work is None:
+        return page("nothing.html", status=404)
+    if not work.wait(QUICK_S):
+        return page("work.html", work=work)
+    if error := work.result.exception():
+        return page_about(error, remarks=work.remarks)
+    answer = work.result.result()
+    if isinstance(answer, Page):
+        return page(answer.template, remarks=work.remarks, **answer.values)
+    return answer
+
+
+@routes.get("work/{number}")
+def show_progress(office: Office, sent: PageRequest) -> Answer:
+    """Show the progress or the result of a background job on the workspace."""
+    return page_of(office.worker, sent.text("number"))
+
+
+@routes.post("offline")
+def go_on_offline(office: Office, sent: PageRequest) -> Answer:
+    """Cancel the requests to the node, so that the work goes on without an answer. Signed entries wait."""
+    running = office.worker.running
+    if running is None:
+        return GoTo("classes")
+    running.line.cancel()
+    return GoTo(f"work/{running.number}")

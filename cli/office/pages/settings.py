@@ -1,0 +1,63 @@
+"""Shows and changes the settings: language, automatic lock, key and node."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from cli.office.web.answers import ENDED, Answer, GoTo, PageRequest, page
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import LOCK_AFTER_MIN, Office
+from ledger.days import day_of
+from pledger.i18n import LANGUAGES, say
+
+routes = Routes()
+
+
+@routes.get("settings")
+def show_settings(office: Office, sent: PageRequest) -> Answer:
+    """Show the settings page: the user's preferences, public key, workspace data and number of colleagues."""
+    seen = office.seen()
+    return page(
+        "settings.html",
+        key=seen.own_key.hex(),
+        settings=seen.workspace.settings,
+        colleagues=len(seen.colleagues.all),
+        minutes=LOCK_AFTER_MIN,
+    )
+
+
+@routes.post("settings")
+def save(office: Office, sent: PageRequest) -> Answer:
+    """Store the language and the minutes until the automatic lock from the settings form."""
+    language = next((code for code in LANGUAGES if code == sent.text("language")), None)
+    minutes = next(choice for choice in LOCK_AFTER_MIN if str(choice) == sent.text("minutes"))
+    office.prefer(replace(office.preferences, language=language, lock_after_min=minutes))
+    return GoTo("settings")
+
+
+@routes.post("language", is_free=True)
+def set_language(office: Office, sent: PageRequest) -> Answer:
+    """Store the chosen language in the user's preferences, and redirect to the same page."""
+    wanted = next(code for code in LANGUAGES if code == sent.text("language"))
+    office.prefer(replace(office.preferences, language=wanted))
+    return GoTo(sent.page)
+
+
+@routes.post("settings/keys")
+def show_keys(office: Office, sent: PageRequest) -> Job:
+    """Show the keys with rights to the school's records, each with its last day."""
+    session = yield say("Asking the server")
+    rights = sorted(
+        office.fetch_keys(session), key=lambda granted: (granted.unit, granted.role, granted.until)
+    )
+    rows = {granted._replace(until=0): granted for granted in rights}.values()  # a renewed right once
+    values = {"rows": [(row, day_of(row.until)) for row in rows], "own": session.signer.public_key}
+    values["schools"] = sorted({granted.unit for granted in rows if granted.key == session.signer.public_key})
+    return page("keys.html", **values)
+
+
+@routes.post("quit", is_free=True, is_quick=True)
+def quit_program(office: Office, sent: PageRequest) -> Answer:
+    """End the program. Entries that the node does not have yet are sent after the next start."""
+    office.quit()
+    return ENDED

@@ -1,0 +1,224 @@
+"""Sets up a new computer: makes a key, connects to the agency's node, and waits for the registrar's grant.
+
+The user pastes the registrar's invitation, by which the office checks the node, and reads a check code out to
+the registrar. The module also helps after a forgotten passphrase.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from cli.office.web.answers import ENDED, Answer, GoTo, Page, PageRequest, page
+from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.jobs import Work
+from cli.office.web.routes import Job, Routes, Screen
+from cli.office.web.state import PATIENCE_S, Office
+from ledger.errors import LedgerError, Malformed, VerificationError, WrongPassphrase
+from ledger.sentence import Sentence
+from pledger.base.keyfile import check_new_passphrase
+from pledger.i18n import say, translated
+from pledger.protocol.invitation import parse_invitation
+from pledger.workspace.store.folder import (
+    check_unit,
+    connect_workspace,
+    open_workspace,
+    put_aside,
+)
+from pledger.workspace.store.outbox import count_unsent
+from pledger.workspace.sync.joining import ask_for_rights, invitation_for, kept_request, make_joined_workspace
+from pledger.workspace.sync.public_log import checked_node
+
+routes = Routes()
+ASIDE = Sentence("archive the folder")
+"""The words that a user types to put the folder aside. A wrong click alone must not do that."""
+
+
+def only_without_key(screen: Screen) -> Screen:
+    """Wrap a page function, so that it runs only while this computer has no staff key; else redirect."""
+    return lambda office, sent: GoTo("classes") if office.workspace else screen(office, sent)
+
+
+def show_form(office: Office, sent: PageRequest) -> Answer:
+    """Show the set-up form: invitation and school from the registrar, and a new passphrase."""
+    return _setup_page(invitation="", unit="", is_issuer="")
+
+
+def make_key(office: Office, sent: PageRequest) -> Answer:
+    """Check the node against the invitation, make the user's key and workspace, and ask for rights."""
+    typed = {name: sent.text(name) for name in ("invitation", "unit", "is_issuer")}
+    try:
+        invitation = parse_invitation(typed["invitation"])
+        unit, passphrase = check_unit(typed["unit"]), _passphrase(sent)
+    except LedgerError as error:
+        return replace(_setup_page(trouble=trouble_of(error), **typed), status=422)
+
+    def do(shown: Work) -> Answer:
+        """Check the node, make the key, and leave the request at the node."""
+        try:
+            with shown.progress() as step:
+                node = checked_node(invitation, step, shown.line)
+            workspace = make_joined_workspace(
+                office.home, node, passphrase, unit=unit, is_issuer=bool(typed["is_issuer"])
+            )
+        except LedgerError as error:
+            return _setup_page(trouble=_node_trouble(error), **typed)
+        office.unlock(passphrase)
+        try:
+            ask_for_rights(workspace, lambda: workspace.unlock(passphrase), office.now().date(), shown.line)
+        except LedgerError as error:
+            return _key_page(office, trouble_of(error))
+        return GoTo("first/key")
+
+    return GoTo(f"check/{office.visitors.begin(say('Making your key'), do).number}")
+
+
+@routes.get("first/key", needs_node=False)
+def show_key(office: Office, sent: PageRequest) -> Answer:
+    """Show the check code that the registrar needs, and the user's public key."""
+    return _key_page(office)
+
+
+def _key_page(office: Office, trouble: Trouble | None = None) -> Page:
+    workspace, request = open_workspace(office.home), kept_request(office.home)
+    values = {"key": workspace.public_key().hex(), "settings": workspace.settings, "trouble": trouble}
+    return page("key.html", **values | {"code": request and request.check_code})
+
+
+@routes.post("first/look")
+def check_grant(office: Office, sent: PageRequest) -> Job:
+    """Ask the node whether the registrar has granted rights to the user's key."""
+    session = yield say("Asking the server")
+    office.fetch_keys(session)
+    if office.has_rights:
+        return GoTo("classes")
+    ask_for_rights(open_workspace(office.home), lambda: session.signer, office.now().date())
+    return GoTo("first/key")
+
+
+@routes.get("connect", needs_node=False)
+def show_node_form(office: Office, sent: PageRequest) -> Answer:
+    """Show the form for the address of the agency's node."""
+    return _node_form(office)
+
+
+@routes.post("connect", needs_node=False)
+def connect(office: Office, sent: PageRequest) -> Answer:
+    """Connect the workspace to the typed address or invitation, or update the keys of a known node."""
+    typed = sent.text("url")
+
+    def do(shown: Work) -> Answer:
+        """Check the node, and store its address and keys."""
+        workspace = open_workspace(office.home)
+        try:
+            invitation = invitation_for(workspace, _address(typed))
+            with workspace.locked(PATIENCE_S), shown.progress() as step:
+                node = checked_node(invitation, step, shown.line)
+                connect_workspace(workspace, node.source, node.target, node.versions)
+        except LedgerError as error:
+            return _node_form(office, typed, _node_trouble(error))
+        office.note_contact(is_there=True)
+        return GoTo("classes")
+
+    return GoTo(f"apart/{office.apart.begin(say('Asking the server'), do).number}")
+
+
+@routes.get("lost", is_free=True)
+def show_lost_passphrase(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> Answer:
+    """Explain the steps after a forgotten passphrase, and how many unsent entries would be lost."""
+    workspace = office.workspace
+    if workspace is None:
+        return GoTo("first")
+    unsent = count_unsent(workspace.database_path)
+    return page(
+        "lost.html",
+        key=workspace.public_key().hex(),
+        unsent=unsent,
+        words=ASIDE,
+        trouble=trouble,
+        status=422 if trouble else 200,
+    )
+
+
+@routes.post("lost", is_free=True)
+def begin_anew(office: Office, sent: PageRequest) -> Answer:
+    """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
+    if " ".join(sent.text("words").casefold().split()) != translated(ASIDE):
+        wrong = Trouble(text=say("Nothing was done: you typed other words."))
+        return show_lost_passphrase(office, sent, wrong)
+    workspace = open_workspace(office.home)
+    office.call_at_end(lambda: put_aside(workspace))
+    office.quit()
+    return ENDED
+
+
+def _setup_page(**values: object) -> Page:
+    """Return the page with the set-up form, with values and perhaps an error."""
+    return page("first.html", **values)
+
+
+def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
+    """Return the page that asks for the node's address, filled with the ``typed`` or else the stored
+    address."""
+    workspace = office.workspace
+    url = typed or (workspace.settings.url if workspace else "")
+    missing = workspace.database_path if workspace and workspace.settings.url and office.first_step else None
+    return page("connect.html", url=url, trouble=trouble, missing=missing)
+
+
+def _passphrase(sent: PageRequest) -> str:
+    """Return the new passphrase from the set-up form, exactly as it was typed.
+
+    Raises `Malformed` if the passphrase is too short, or if the second input differs.
+    """
+    passphrase, repeated = (next(iter(sent.texts(name)), "") for name in ("passphrase", "again"))
+    check_new_passphrase(passphrase)
+    if passphrase != repeated:
+        raise Malformed("The two passphrases are not the same: type both again.")
+    return passphrase
+
+
+def _address(typed: str) -> str:
+    """Return the node's address. People mostly copy the address from the paper without ``https://``."""
+    if not typed:
+        raise Malformed("The server's address is missing. You find it on the registrar's paper.")
+    return typed if "://" in typed else f"https://{typed}"
+
+
+def _node_trouble(error: LedgerError) -> Trouble:
+    """Return the error that the page shows if the node could not be checked."""
+    if isinstance(error, VerificationError):
+        return Trouble(
+            text=say("The server at this address does not show the ledger that you were invited to."),
+            todo=say("Call the registrar, and ask for the invitation again."),
+        )
+    return trouble_of(error)
+
+
+@routes.get("", is_free=True)
+def start(office: Office, sent: PageRequest) -> Answer:
+    """Lead from the address of the office to the first page."""
+    return GoTo("classes")
+
+
+@routes.post("unlock", is_free=True)
+def unlock(office: Office, sent: PageRequest) -> Answer:
+    """Open the office with the passphrase, and lead to the page that the user wanted.
+
+    After a wrong passphrase that page asks again.
+    """
+    try:
+        office.unlock(next(iter(sent.texts("passphrase")), ""))
+    except WrongPassphrase as error:
+        office.note_refusal(trouble_of(error))
+    return GoTo(sent.page)
+
+
+@routes.post("lock", is_free=True, is_quick=True)
+def lock(office: Office, sent: PageRequest) -> Answer:
+    """Lock the office. Only the passphrase opens it again."""
+    office.lock()
+    return GoTo("classes")
+
+
+routes.get("first", is_free=True)(only_without_key(show_form))
+routes.post("first", is_free=True)(only_without_key(make_key))

@@ -1,0 +1,201 @@
+"""Prints slips for families, ends lost slips, and confirms the requests of colleagues.
+
+The secrets of slips are only in memory, and only until the user confirms that the sheets are printed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page
+from cli.office.parts.printouts import PrintedSheet, slip_sheet, wish_sheet
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
+from cli.office.web.render import day
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from pledger.i18n import family_languages, say
+from pledger.workspace.families.forms import (
+    ENDED,
+    UnconfirmedRequest,
+    countersign,
+    enter,
+    family_of,
+    find_waiting,
+    pupil_of,
+)
+from pledger.workspace.families.slips import confirm_printed, make_slips, without_slip
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+SORTS = {
+    "second": ("guardian", "full"),
+    "see_only": ("guardian", "see_only"),
+    "pupil": ("pupil", "see_only"),
+    "of_age": ("pupil", "full"),
+}
+"""Answer in the form to the holder and the scope of a further slip."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PrintJob:
+    """Sheets that are ready to print."""
+
+    title: str
+    sheets: Sequence[PrintedSheet] = field(repr=False)
+    back: str
+    """Path of the page that follows."""
+    slips: Sequence[str] = ()
+    """Numbers of the slips on the sheets."""
+    notes: Sequence[str] = ()
+
+
+@routes.post("slips")
+def make_for_class(office: Office, sent: PageRequest) -> Job:
+    """Make printable access slips for the families in a class that have none."""
+    school_class = class_in(sent, office.seen().register)
+    if school_class is None:
+        return GoTo("classes")
+    session = yield say("Making slips")
+    here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
+    missing = without_slip(session.store, here, session.now().date())
+    back = f"class/{sent.text('class')}"
+    return _make_and_print(office, session, missing, say("Slips: {name}", school_class.name), back)
+
+
+@routes.form("pupils/{pupil}/slip", pupil_in)
+def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+    """Ask why a pupil's family needs an access slip. Then end the old slip, make a new slip, or both."""
+    said, own = sent.text("happened"), path_of(pupil)
+    if said not in ("first", *SORTS, *ENDED):
+        return _ask_what_happened(pupil)
+    session = yield say("Making slips")
+    sort, stopped = "" if said == "first" else said, list[str]()
+    if said in ENDED:
+        slips = [slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"]]
+        is_clear = len(slips) == 1 and slips[0]["holder"] == "guardian"
+        ended = [slip for slip in slips if is_clear or in_address(slip["record"]) == sent.text("slip")]
+        if slips and not ended:
+            return _ask_what_happened(pupil, said, slips)
+        for slip in ended:
+            enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[said])
+        if said == "court":
+            return GoTo(own, Message(say("The slip has ended.")))
+        rights = [(slip["holder"], slip["scope"]) for slip in ended]
+        sort = next((name for name, right in SORTS.items() if right in rights), "second")
+        stopped = [say("The old slip {number} no longer works.", slip["number"]) for slip in ended]
+    return _make_and_print(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
+
+
+@routes.get("pupils/{pupil}/slip/renamed", pupil_in)
+def offer_after_renaming(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Offer a new slip, because a slip vouches for the name that the pupil had at the time of printing."""
+    return pupil_page("renamed.html", pupil, title=say("The name is changed."))
+
+
+def _ask_what_happened(pupil: Pupil, said: str = "", slips: Sequence[Mapping[str, Any]] = ()) -> Page:
+    return pupil_page("slip.html", pupil, title=say("A slip for the family"), said=said, slips=slips)
+
+
+def _make_and_print(
+    office: Office,
+    session: Session,
+    pupils: Sequence[Pupil],
+    title: str,
+    back: str,
+    sort: str = "",
+    stopped: Sequence[str] = (),
+) -> Answer:
+    """Make access slips for the pupils' families, and redirect to the sheets for printing.
+
+    ``sort`` is a key of `SORTS`. Without ``sort``, families that have opened a slip get no further slip.
+    """
+    holder, scope = SORTS[sort or "second"]
+    answer, made = make_slips(session, pupils, holder=holder, scope=scope, with_further=bool(sort))
+    if answer.errors:
+        raise answer.errors[0]
+    if not made:
+        text = say(
+            "These families have opened a slip already. You can make another slip on the pupil's page."
+        )
+        return GoTo(back, Message(text, "wait"))
+    notes = [*stopped] + [
+        say(
+            "This slip opens only once a colleague has confirmed it, by {until}. Tell your colleague: under "
+            "Classes, number {number}.",
+            day(slip.entered.until),
+            slip.entered.number,
+        )
+        for slip in made
+        if slip.entered.number
+    ]
+    printing = PrintJob(
+        title=title,
+        sheets=[slip_sheet(slip, office.today, holder=holder) for slip in made],
+        back=back,
+        slips=[slip.number for slip in made],
+        notes=notes,
+    )
+    return GoTo(f"print/{office.keep(printing)}")
+
+
+@routes.get("print/{printing}")
+def show_sheets(office: Office, sent: PageRequest) -> Answer:
+    """Show the sheets for families, which the office keeps in memory."""
+    printing = office.kept(sent.text("printing"), PrintJob)
+    if printing is None:
+        return GoTo("classes")
+    languages = family_languages(office.seen().record_schema)
+    return page("print.html", printing=printing, name=sent.text("printing"), languages=languages)
+
+
+@routes.post("print/{printing}")
+def mark_printed(office: Office, sent: PageRequest) -> Job:
+    """Note that the slips are printed, and drop their secrets from memory."""
+    printing = office.kept(sent.text("printing"), PrintJob)
+    if printing is None:
+        return GoTo("classes")
+    session = yield say("Noting which slips are printed")
+    confirm_printed(session, printing.slips)
+    office.forget(sent.text("printing"))
+    return GoTo(printing.back, Message(say("Hand out each sheet folded, to the family only.")))
+
+
+# Requests that need a second member of staff
+
+
+@routes.post("confirm")
+def show_waiting_request(office: Office, sent: PageRequest) -> Job:
+    """Find by number a family's request that a colleague entered, and show it for confirmation."""
+    session = yield say("Asking the server")
+    return _confirmation_page(office, session, find_waiting(session, sent.text("waiting").lower()))
+
+
+def _confirmation_page(
+    office: Office, session: Session, found: UnconfirmedRequest, *, is_other: bool = False
+) -> Page:
+    """Ask the second member of staff. ``is_other``: she has chosen another form than her colleague."""
+    pupil, waiting = pupil_of(session, found), office.keep(found)
+    return page("confirm.html", pupil=pupil, request=found, is_other=is_other, waiting=waiting)
+
+
+@routes.post("confirm/{waiting}")
+def confirm(office: Office, sent: PageRequest) -> Job:
+    """Confirm a colleague's request as the second member of staff.
+
+    If the family has signed a form, the user has to choose the same scanned form as the colleague.
+    """
+    found, scan = office.kept(sent.text("waiting"), UnconfirmedRequest), sent.files.get("form")
+    if found is None:
+        return GoTo("classes")
+    session = yield say("Confirming")
+    if found.scan is not None and (scan is None or scan.sha256 != found.scan):
+        return _confirmation_page(office, session, found, is_other=True)
+    pupil, made = pupil_of(session, found), countersign(session, found)
+    if found.scan is None:
+        return GoTo("classes", Message(say("Confirmed.")))
+    sheet = wish_sheet(session, pupil, [found.wish], made)
+    printing = PrintJob(title=say("For the family"), sheets=[sheet], back="classes")
+    return GoTo(f"print/{office.keep(printing)}")

@@ -1,0 +1,1 @@
+"""Forms and wording that several pages share."""

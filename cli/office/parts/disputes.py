@@ -1,0 +1,75 @@
+"""Shows the objections of families beside their records and on the first page."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from cli.office.parts.fields import line_about
+from cli.office.web.answers import in_address
+from cli.office.web.render import day, mark_text, word
+from ledger.records.record import Record
+from pledger.i18n import say
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.reports.view import WorkspaceView
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DisputedRecord:
+    """A record that the family calls wrong, in words."""
+
+    page: str
+    """The page on which the user corrects the record or answers the family."""
+    line: str
+    value: str
+    """The mark in the record; empty for a record without a mark."""
+    right: str
+    """The correct mark, according to the family; empty if the family named none."""
+    wrong_field: str
+    """The field of an achievement that is wrong, according to the family; empty if it named none."""
+    answered_on: str
+    """The day (ISO) on which the school confirmed the record; empty without an answer."""
+
+    @property
+    def text(self) -> str:
+        """The family's objection, and the school's answer."""
+        text = say("The family says that this is wrong.")
+        if self.right:
+            text = say("The family says: {right} is right, not {value}.", self.right, self.value)
+        if self.wrong_field:
+            text = say("The family says that this is wrong: {field}.", word(self.wrong_field, "wrong_field"))
+        if self.answered_on:
+            text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))
+        return text
+
+
+def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | None:
+    """Return a record with the family's objection; None if there is no objection."""
+    objection = seen.disputed.get(record.hash)
+    if objection is None:
+        return None
+    return DisputedRecord(
+        page=f"pupils/{in_address(record.pseudonym)}/record/{in_address(record.hash)}",
+        line=line_about(record, seen.record_schema),
+        value=_mark_in(record),
+        right=_mark_in(record, objection.right) if objection.right else "",
+        wrong_field=objection.wrong_field,
+        answered_on=seen.answered.get(record.hash, ""),
+    )
+
+
+def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
+    """Return the disputed records that the school has neither corrected nor answered, with their pupils."""
+    return [
+        (pupil, disputed)
+        for record in seen.disputed_records
+        if record.hash not in seen.answered
+        if (pupil := seen.register.with_pupil(record.pseudonym))
+        if (disputed := disputed_record(seen, record))
+    ]
+
+
+def _mark_in(record: Record, other: str | None = None) -> str:
+    """Return the mark of a record in words; "" without a mark. ``other`` replaces the recorded mark."""
+    if "value" not in record.fields:
+        return ""
+    return mark_text(record.fields if other is None else {**record.fields, "value": other})

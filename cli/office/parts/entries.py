@@ -1,0 +1,281 @@
+"""Lists signed and refused entries under names that people know: the file, or the pupil of a record.
+
+For refusals the pages have texts of their own, because the commands' advice (`cli.terminal.advice.ADVICE`)
+names commands and options.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from cli.office.web.answers import in_address
+from cli.office.web.render import term_name
+from ledger.records.record import Record
+from ledger.records.record_types import is_withdrawal
+from ledger.records.requests import KEY_KIND
+from ledger.sentence import Sentence
+from pledger.errors import WITHDRAWN
+from pledger.i18n import say, say_label, translated, translated_under
+from pledger.protocol.messages import ReportedViolation
+from pledger.spoken import spoken
+from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.index import EntrySummary, IndexedEntry, files_of
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import Register
+from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+
+TYPED_MAX = 200
+"""Most records of a list that is opened to find its title. No form takes more."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Refusal:
+    """The reason for an entry's refusal, with advice for the user."""
+
+    why: str
+    todo: str
+    is_worth_again: bool = True
+    """Whether the same entry may be accepted after the user has done that."""
+
+
+_AT_THE_NODE = Refusal(
+    why=Sentence("The server lacks an earlier record that this list needs."),
+    todo=Sentence("Send it again. If it is refused again, tell the agency's operator."),
+)
+_REFUSALS: Mapping[str, Refusal] = {
+    WITHDRAWN: Refusal(
+        why=Sentence(
+            "This list was not sent, because one of its records has been withdrawn in the meantime."
+        ),
+        todo=Sentence("If it is right after all, send it again."),
+    ),
+    "author.unknown": Refusal(
+        why=Sentence("Your key has no rights yet."),
+        todo=Sentence("Ask the registrar for them. The list is then sent automatically."),
+    ),
+    "author.early": Refusal(
+        why=Sentence("Your rights begin on a later day."),
+        todo=Sentence("The list is sent automatically on that day."),
+    ),
+    "author.late": Refusal(
+        why=Sentence("Your rights have ended."),
+        todo=Sentence("Ask the registrar to renew them. The list is then sent automatically."),
+    ),
+    "author.revoked": Refusal(
+        why=Sentence("Your key has been revoked."),
+        todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
+        is_worth_again=False,
+    ),
+    "record.scope": Refusal(
+        why=Sentence("Your rights do not cover this."),
+        todo=Sentence(
+            "Ask a colleague who has these rights to import it, or ask the registrar for more rights."
+        ),
+    ),
+    "record.declined": Refusal(
+        why=Sentence("A pupil's family does not want this recorded, and no law requires it."),
+        todo=Sentence("Take the pupil out of the file, and import it again."),
+        is_worth_again=False,
+    ),
+    "record.erased": Refusal(
+        why=Sentence("The family of a pupil has had this erased."),
+        todo=Sentence("Take the pupil out of the file, and import it again."),
+        is_worth_again=False,
+    ),
+    "record.enrolment": _AT_THE_NODE,
+    "record.notice": _AT_THE_NODE,
+    "record.supersedes": _AT_THE_NODE,
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SignedList:
+    """Records that were signed together. A large list needs several entries."""
+
+    title: str
+    count: int
+    time_ms: int
+    state: str
+    refusal: Refusal | None
+    by: str
+    """The name of the colleague who signed the list; an empty text for the own key."""
+    entries: tuple[str, ...]
+    """Ids of the entries. The buttons on the page name the list by these ids."""
+    opens: bool
+    """Whether the list has a page with its records. Lists of slips have none, because slips are on the
+    pupils' pages."""
+    is_over: bool
+    """Whether every record was corrected or withdrawn since."""
+    is_correction: bool
+    """Whether every record corrects an earlier record."""
+    typed: IndexedEntry | None
+    """The entry, if the list was typed for several pupils. Only its records say what it is about."""
+
+    @property
+    def path(self) -> str:
+        """The path of the list's page."""
+        return f"signed/{in_address(self.entries[0])}"
+
+
+def all_signed(seen: WorkspaceView) -> list[SignedList]:
+    """Return all signed lists, the newest first. Only summaries are read; see `with_full_title`."""
+    return _lists_of(seen, seen.index.summaries())
+
+
+def lists_with(seen: WorkspaceView, entry_ids: Collection[bytes]) -> list[SignedList]:
+    """Return the signed lists that contain at least one of the entries with the given ids."""
+    names = {entry_id.hex() for entry_id in entry_ids}
+    lists = _lists_of(seen, seen.index.summaries(entry_ids)) if names else []
+    return [with_full_title(seen, found) for found in lists if not names.isdisjoint(found.entries)]
+
+
+def with_full_title(seen: WorkspaceView, signed_list: SignedList) -> SignedList:
+    """Return a typed list under the topic that its records share; any other list as it is."""
+    if (entry := signed_list.typed) is None:
+        return signed_list
+    topics = {
+        _topic_of(seen, record) for stored in seen.entries([entry.entry_id]) for record in stored.records
+    }
+    if len(topics) != 1 or "" in topics:
+        return signed_list
+    return replace(signed_list, title=_with_purpose(entry.summary, topics.pop()))
+
+
+def _topic_of(seen: WorkspaceView, record: Record) -> str:
+    """Return class, subject and term of a mark, or the title of an achievement; "" for other records."""
+    if record.supersedes and is_withdrawal(record.fields):
+        withdrawn = seen.history.find(record.pseudonym, record.supersedes)
+        return _topic_of(seen, withdrawn.record) if withdrawn else ""
+    fields, pupil = record.fields, seen.register.with_pupil(record.pseudonym)
+    if record.kind != "subject_result" or pupil is None:
+        return str(fields.get("title", ""))
+    class_name = seen.class_in(pupil, fields["school_year"], fields["term"])
+    return ", ".join(filter(None, (class_name, fields["subject_title"], term_name(fields["term"]))))
+
+
+def _lists_of(seen: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[SignedList]:
+    """Join the entries that were signed together into lists, the newest first."""
+    together = dict[tuple[int, bytes, str, str, str], list[IndexedEntry]]()
+    for entry in entries:
+        summary, reason = entry.summary, seen.reasons.get(entry.entry_id, "")
+        title = _title(summary, seen.register) if seen.shown_in(entry) else say("Records that were erased")
+        together.setdefault((summary.created_ms, summary.author, title, entry.state, reason), []).append(
+            entry
+        )
+    return [
+        SignedList(
+            title=title,
+            count=sum(len(seen.shown_in(entry)) for entry in parts),
+            time_ms=created_ms,
+            state=state,
+            refusal=refusal_of(reason) if state == "refused" else None,
+            by=_signer_of(seen, author),
+            entries=tuple(entry.entry_id.hex() for entry in parts),
+            opens=any(set(entry.summary.kinds) - {KEY_KIND} and seen.shown_in(entry) for entry in parts),
+            is_over=not any(map(seen.has_live_records, parts)),
+            is_correction=all(entry.summary.corrections == len(entry.summary.records) for entry in parts),
+            typed=parts[0] if len(parts) == 1 and _is_typed(parts[0].summary) else None,
+        )
+        for (created_ms, author, title, state, reason), parts in reversed(together.items())
+    ]
+
+
+def _is_typed(summary: EntrySummary) -> bool:
+    """Return whether an entry may come from a form for several pupils."""
+    return not summary.files and len(summary.pupils) > 1 and len(summary.records) <= TYPED_MAX
+
+
+def _signer_of(seen: WorkspaceView, author: bytes) -> str:
+    """Return the name of the colleague with the key ``author``; an empty text for the own key."""
+    colleague = seen.colleagues.called(author)
+    return "" if author == seen.own_key else colleague.name if colleague else say("somebody else")
+
+
+def refusal_of(reason: str) -> Refusal:
+    """Return the explanation for a reason such as ``author.late: granted until …``."""
+    code = reason.partition(":")[0]
+    refusal = _REFUSALS.get(code)
+    return Refusal(
+        why=translated(refusal.why) if refusal else translated(reason).removeprefix(f"{code}: "),
+        todo=translated(refusal.todo)
+        if refusal
+        else say("Correct the file and import it again. Existing records do not change."),
+        is_worth_again=refusal is not None and refusal.is_worth_again,
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WrongRecord:
+    """A record that the node refuses, with the reason."""
+
+    where: str
+    pupil: str
+    text: str
+
+
+def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
+    """Return all records that the node has refused, with the reasons."""
+    return [
+        wrong
+        for outcome in delivery.outcomes
+        if outcome.problem
+        for wrong in _refused_records(outcome, register)
+    ]
+
+
+def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
+    """Yield source row, pupil and reason for each record that the node refused in an entry, except
+    repetitions."""
+    problem, stored = outcome.problem, outcome.stored or outcome.signed
+    assert problem is not None
+    pseudonyms = {record.hash: record.pseudonym for record in stored.records}
+    for violation in problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),):
+        if not is_repetition(violation):
+            pupil = (
+                register.with_pupil(pseudonyms[violation.record]) if violation.record in pseudonyms else None
+            )
+            known = _REFUSALS.get(violation.code)
+            yield WrongRecord(
+                where=say_label(stored.label_of(violation.record))
+                if violation.record
+                else _source_of(stored, register),
+                pupil=pupil.name if pupil else "",
+                text=translated(known.why) if known else translated_under(violation.code, violation.detail),
+            )
+
+
+def _title(summary: EntrySummary, register: Register) -> str:
+    """Return the title that the summary of an entry gives."""
+    return _with_purpose(summary, _plain_title(summary.files, summary.kinds, summary.pupils, register))
+
+
+def _with_purpose(summary: EntrySummary, title: str) -> str:
+    """Add to the title of an entry whether the records are withdrawals or corrections."""
+    count = len(summary.records)
+    if len(summary.withdrawals) == count:
+        return say("Taken back: {list}", title)
+    return (
+        say("Corrected: {list}", title) if len(summary.withdrawals) + summary.corrections == count else title
+    )
+
+
+def _source_of(stored: OutboxEntry, register: Register) -> str:
+    """Return the title of an entry that has just been sent."""
+    kinds = dict.fromkeys(record.kind for record in stored.records)
+    pseudonyms = {record.pseudonym for record in stored.records}
+    return _plain_title(files_of(stored.labels), kinds, pseudonyms, register)
+
+
+def _plain_title(
+    files: Sequence[str], kinds: Iterable[str], pseudonyms: Collection[bytes], register: Register
+) -> str:
+    """Return the names of the files that records were imported from, else the kinds of the records.
+
+    Without files the title also names the pupil if there is only one.
+    """
+    if files:
+        return ", ".join(files)
+    titles = ", ".join(spoken("title", kind) for kind in kinds)
+    pupil = register.with_pupil(*pseudonyms) if len(pseudonyms) == 1 else None
+    return f"{titles}: {pupil.name}" if pupil else titles

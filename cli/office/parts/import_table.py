@@ -1,0 +1,210 @@
+"""Prepares the tables of an imported file for the page: cells, planned records, and the node's verdicts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from cli.terminal.advice import problem_text
+from cli.terminal.import_report import rows_text
+from pledger.drafts.rows import Draft
+from pledger.i18n import say, translated
+from pledger.imports.layout import Column, Layout
+from pledger.imports.lines import HEADER, TITLE
+from pledger.imports.questions import NAME_FIELDS, VALUE
+from pledger.imports.records import TableReading
+from pledger.spoken import value_text
+from pledger.workspace.importing.preview import Preview
+from pledger.workspace.importing.questions import meaning_title
+from pledger.workspace.pupils.enrolment import ListedChild
+
+_ROW_SORTS: Mapping[str, str] = {"": "pupil", TITLE: "title", HEADER: "header"}
+FIRST_ROWS = 25
+"""Number of rows without doubts that are shown at first. A row with a checkbox is always shown."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Heading:
+    """The heading of a column."""
+
+    about: str
+    """The name of the column in answers, such as ``1!C``."""
+    letters: str
+    title: str
+    more: str
+    sort: str
+    """``who``, ``take``, ``ask``, ``says`` or ``not``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SheetCell:
+    """A cell as the page shows it, with remarks."""
+
+    text: str
+    sort: str
+    """A value of `Heading.sort`; ``known`` for a value in the ledger, ``bad`` for a value that cannot be
+    recorded."""
+    notes: Sequence[str] = ()
+    meaning: str = ""
+    """The mark that is recorded if the cell has a different text, or why none is."""
+    span: int = 1
+    """Number of columns that a title covers."""
+    about: str = ""
+    """The name of the cell in answers, if its mark can be replaced."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SheetRow:
+    """A row as the page shows it."""
+
+    about: str
+    """Table and row, such as ``1!12``."""
+    name: str
+    sort: str
+    """``title``, ``header``, ``pupil`` or ``out``."""
+    cells: Sequence[SheetCell]
+    note: str = ""
+    """The question about the row's pupil."""
+    remark: str = ""
+    """Why the row is left out, or the pupil whom it means if the row writes another name."""
+    child: ListedChild | None = None
+    """The child in a row of a class list."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SheetTable:
+    """A table as the page shows it."""
+
+    layout: Layout
+    rows_text: str
+    headings: Sequence[Heading]
+    rows: Sequence[SheetRow]
+    hidden: int
+    """Number of rows that are not shown. Nothing in them is in doubt, or left to choose."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class CellVerdicts:
+    """The verdicts on all cells of a file, by file and cell."""
+
+    taken: Mapping[tuple[str, str], Draft] = field(default_factory=dict)
+    known: frozenset[tuple[str, str]] = frozenset()
+    wrong: Mapping[tuple[str, str], Sequence[str]] = field(default_factory=dict)
+    children: Mapping[tuple[str, str], ListedChild] = field(default_factory=dict)
+
+
+def cells_of(preview: Preview) -> CellVerdicts:
+    """Return the verdict on each cell: to be signed, in the ledger already, or wrong."""
+    plan, wrong = preview.plan, dict[tuple[str, str], list[str]]()
+    if plan is None:
+        return CellVerdicts()
+    for problem in plan.problems:
+        wrong.setdefault(problem.where, []).append(problem_text(problem))
+    pairs = list(plan.foreseen.pairs()) if plan.foreseen else []
+    wrong |= {
+        draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"
+    }
+    children = preview.enrolment.children if preview.enrolment else ()
+    return CellVerdicts(
+        taken={draft.where: draft for draft in plan.drafts},
+        known=frozenset(draft.where for draft, verdict in pairs if verdict.word == "recorded"),
+        wrong=wrong,
+        children={(child.row.file, child.row.cell): child for child in children},
+    )
+
+
+def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
+    """Return the tables of a file. A long table is cut to its first rows, and all with a doubt or a
+    checkbox."""
+    cells, tables = cells_of(preview), list[SheetTable]()
+    for table in preview.reading.tables:
+        layout, shown, plain_rows = table.layout, list[SheetRow](), 0
+        questions = {row: unsure.why for unsure in table.unsure for row in unsure.rows}
+        for row in layout.grid.rows:
+            records = [(record.file, record.cell) for record in table.records.get(row, ())]
+            child = cells.children.get(records[0]) if records else None
+            is_doubt = row in questions or any(where in cells.wrong for where in records)
+            is_plain = not is_doubt and not (child and (child.has_tick or child.text))
+            plain_rows += is_plain and row not in layout.lines.skipped
+            if shows_all or not is_plain or plain_rows <= FIRST_ROWS:
+                shown.append(_sheet_row(preview, table, row, cells, questions.get(row, ""), child))
+        tables.append(
+            SheetTable(
+                layout=layout,
+                rows_text=rows_text(layout),
+                headings=[_heading(layout, column) for column in layout.columns],
+                rows=shown,
+                hidden=len(layout.grid.rows) - len(shown),
+            )
+        )
+    return tables
+
+
+def _heading(layout: Layout, column: Column) -> Heading:
+    title, more = meaning_title(column.meaning), [value_text(*fact, {}) for fact in column.facts.items()]
+    if not column.meaning:
+        title, more = (
+            (say("asked about"), []) if column.is_asked else (say("left out"), [translated(column.why)])
+        )
+    return Heading(
+        about=layout.grid.about_column(column.place),
+        letters=layout.grid.column_name(column.place),
+        title=say("Pupil") if column.meaning in NAME_FIELDS else title,
+        more=", ".join(more),
+        sort=_sort_of(layout, column),
+    )
+
+
+def _sort_of(layout: Layout, column: Column) -> str:
+    if column.place in layout.lines.who:
+        return "who"
+    if not column.meaning:
+        return "ask" if column.is_asked else "not"
+    return "take" if column.meaning == VALUE else "says"
+
+
+def _sheet_row(
+    preview: Preview,
+    table: TableReading,
+    row: int,
+    cells: CellVerdicts,
+    question: str,
+    child: ListedChild | None,
+) -> SheetRow:
+    """Build a row of the preview: the cells with their verdicts, and the row's outcome."""
+    layout, grid, why = table.layout, table.layout.grid, table.left_out.get(row, "")
+    sort = _ROW_SORTS.get(why, "out")
+    if sort == "title":
+        shown = [SheetCell(text=" · ".join(grid.texts(row)), sort="says", span=len(layout.columns))]
+    else:
+        shown = [_sheet_cell(table, row, column, cells) for column in layout.columns]
+    remark = translated(why) if sort == "out" else ""
+    pupil = preview.school.pupils.by_id.get(table.pupils.get(row, ""))
+    if pupil and not why and preview.school.pupils.called(layout.lines.name_in(grid, row)) != (pupil,):
+        remark = f"→ {pupil.name} {pupil.class_name}"
+    return SheetRow(
+        about=grid.about_row(row),
+        name=grid.row_name(row),
+        sort=sort,
+        cells=shown,
+        note=translated(question),
+        remark=remark,
+        child=child,
+    )
+
+
+def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdicts) -> SheetCell:
+    grid = table.layout.grid
+    text, where = grid.sheet.rows[row].get(column.place, ""), (grid.file, grid.place_of(row, column.place)[1])
+    sort, draft = _sort_of(table.layout, column), cells.taken.get(where)
+    if where in cells.wrong:
+        about = f"{grid.key}!{where[1]}" if column.meaning == VALUE else ""
+        return SheetCell(text=text, sort="bad", notes=cells.wrong[where], about=about)
+    meaning = translated(table.notes.get((row, column.place), ""))
+    if draft and draft.fields.get(VALUE, text) != text:
+        meaning = f"→ {value_text(VALUE, draft.fields[VALUE], {})}"
+    if sort != "who" and (draft or where in cells.known):
+        sort = "take" if draft else "known"
+    elif sort in ("take", "ask") and row not in table.layout.lines.header:
+        sort = "ask" if text and row in table.asked else "not"
+    return SheetCell(text=text, sort=sort, meaning=meaning)

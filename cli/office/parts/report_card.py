@@ -1,0 +1,101 @@
+"""Makes a pupil's report card: marks by subject and term, days missed, awards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from cli.office.parts.fields import line_about
+from cli.office.web.state import Office
+from ledger.records.record import Record
+from ledger.records.record_types import RecordSchema
+from pledger.spoken import spoken
+from pledger.workspace.model.gradebook import DUE, given_mark, is_term_mark, stay_on
+from pledger.workspace.model.pupil import Pupil
+
+_UNTOLD = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
+"""Kinds of records that have no line of their own on a report card."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportCard:
+    """The signed records about a pupil in a school year."""
+
+    pupil: Pupil
+    class_name: str
+    year: str
+    terms: Sequence[str]
+    marks: Mapping[str, Mapping[str, Record]]
+    """Subject to the marks by term."""
+    missing: frozenset[tuple[str, str]]
+    """Subject and term of each missing mark."""
+    attendance: Mapping[str, Record]
+    """Term to the record on days missed."""
+    others: Sequence[tuple[str, Record]]
+    """Achievements and exams, as `achievements_among` returns them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class YearlyMarks:
+    """A pupil's last mark of each school year: the mark for the year, or else for the latest term."""
+
+    years: Sequence[str]
+    """The school years with marks, the oldest first."""
+    subjects: Mapping[str, Mapping[str, Record]]
+    """Subject to the marks by school year."""
+
+
+def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
+    """Return the report card of a pupil for a school year."""
+    seen = office.seen()
+    book = seen.gradebook_around(pupil, year)
+    records = [held.record for held in seen.in_year([pupil], year)[pupil.pseudonym]]
+    marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
+    missing = set[tuple[str, str]]()
+    for end in book.term_ends():
+        stay = stay_on(pupil, end.day) if office.today >= end.day - DUE else None
+        found = book.of_class(stay.school_class, end) if stay else None
+        rows = [row for row in found.pupils if row.pupil == pupil] if found else []
+        missing |= {(subject, found.term) for row in rows for subject in row.missing if found}
+    last = stay_on(pupil, book.last_day("year"))
+    usual = book.terms_of(last.school_class) if last else []
+    return ReportCard(
+        pupil=pupil,
+        class_name=last.school_class.name if last else pupil.class_name,
+        year=year,
+        terms=[*dict.fromkeys([*usual, *sorted({term for _, term in marks} - {"year"})]), "year"],
+        marks={
+            subject: {term: record for (name, term), record in marks.items() if name == subject}
+            for subject in book.subjects
+            if any(name == subject for name, _ in (*marks, *missing))
+        },
+        missing=frozenset(missing),
+        attendance={
+            record.fields["term"]: record for record in records if record.kind == "attendance_summary"
+        },
+        others=achievements_among(records, seen.record_schema),
+    )
+
+
+def achievements_among(records: Iterable[Record], record_schema: RecordSchema) -> list[tuple[str, Record]]:
+    """Return the achievements and exams, the newest first, each with its kind and content in a line."""
+    return [
+        (f"{spoken('title', record.kind)}: {line_about(record, record_schema)}", record)
+        for record in sorted(records, key=lambda record: (record.period, _day_of(record)), reverse=True)
+        if record.kind not in _UNTOLD and not is_term_mark(record)
+    ]
+
+
+def yearly_marks(records: Iterable[Record]) -> YearlyMarks:
+    """Return the last mark of each school year in each subject. Subjects are in alphabetical order."""
+    marks = [(mark, record) for record in records if (mark := given_mark(record))]
+    subjects: dict[str, dict[str, Record]] = {}
+    # The codes of terms are in the order of time, and "year" comes after them all.
+    for mark, record in sorted(marks, key=lambda pair: (pair[0].subject.casefold(), pair[0].term)):
+        subjects.setdefault(mark.subject, {})[record.period] = record
+    return YearlyMarks(years=sorted({record.period for _, record in marks}), subjects=subjects)
+
+
+def _day_of(record: Record) -> str:
+    """Return the day (ISO) of the event in a record; "" if the record has no day."""
+    return str(record.fields.get("date") or "")

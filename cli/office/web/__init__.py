@@ -1,0 +1,1 @@
+"""The server, the lock and the worker. Nothing here knows a page."""

@@ -1,0 +1,144 @@
+"""Defines a screen's input from the browser, `PageRequest`, and a screen's result, `Answer`."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import secrets
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal, NamedTuple, TypeAlias
+
+from ledger.records.vocabulary import plain_digits
+from pledger.errors import CellProblem, Usage
+from pledger.workspace.model.pupil import Pupil
+
+_DIGITS = re.compile("[0-9a-f]{64}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Upload:
+    """A file that the user has chosen in a form."""
+
+    name: str = ""
+    data: bytes = field(default=b"", repr=False)
+    """The content. A file above the limit of its `Route` is cut off, but stays above the limit."""
+    sha256: bytes = b""
+    """The hash of the whole file, even if ``data`` is cut off."""
+
+
+class Message(NamedTuple):
+    """The result of an action, which the next page shows at its top."""
+
+    text: str
+    sort: Literal["good", "wait", "bad"] = "good"
+    problems: tuple[CellProblem, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PageRequest:
+    """The values of a form, and the values in the address of the page."""
+
+    fields: Mapping[str, Sequence[str]] = field(default_factory=dict, repr=False)
+    files: Mapping[str, Upload] = field(default_factory=dict)
+    page: str = "classes"
+    """The path of the page with the form."""
+    told: Message | None = None
+
+    def text(self, name: str) -> str:
+        """Return the text in a field, without spaces at the ends; an empty text for a missing field.
+
+        Digits of other scripts become 0 to 9. For a passphrase use `texts`, which changes nothing.
+        """
+        return plain_digits(next(iter(self.fields.get(name, ())), "").strip())
+
+    def path(self, name: str) -> Path:
+        """Return a typed path, without the quotes that Windows puts around a copied path.
+
+        Raises `Usage` for a relative path, because the user cannot know where the office was started.
+        """
+        typed = next(iter(self.texts(name)), "").strip().strip('"')
+        path = Path(os.path.expanduser(typed))
+        if not path.is_absolute():
+            raise Usage("type the whole path, or copy it from the file manager")
+        return path
+
+    def digits(self, name: str) -> bytes:
+        """Return the key or the ledger id in a field; raise `Usage` unless there are 64 hex digits.
+
+        Spaces between the digits are allowed.
+        """
+        typed = "".join(self.text(name).split()).lower()
+        if not _DIGITS.fullmatch(typed):
+            raise Usage(
+                "The number has 64 digits, 0 to 9 and a to f. You typed {digits}. Compare them with the "
+                "paper.",
+                sum(character in "0123456789abcdef" for character in typed),
+            )
+        return bytes.fromhex(typed)
+
+    def texts(self, name: str) -> Sequence[str]:
+        """Return all values that were typed or chosen under a name, without any change."""
+        return self.fields.get(name, ())
+
+    def under(self, start: str) -> dict[str, str]:
+        """Return the fields whose names begin with ``start``. The keys are the rest of each name."""
+        return {name.removeprefix(start): self.text(name) for name in self.fields if name.startswith(start)}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Page:
+    """A template with its values. The HTML is made when the page is shown, in the language of that moment."""
+
+    template: str
+    values: Mapping[str, Any] = field(default_factory=dict)
+    status: int = 200
+
+
+def page(template: str, /, **values: Any) -> Page:
+    """Return a template with its values. The value ``status`` is the HTTP status."""
+    return Page(template=template, status=values.pop("status", 200), values=values)
+
+
+@dataclass(frozen=True, slots=True)
+class GoTo:
+    """The page of the office that the browser opens next, by its path, such as ``outbox``."""
+
+    path: str
+    told: Message | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Download:
+    """A file that the browser saves."""
+
+    name: str
+    data: bytes = field(repr=False)
+    content_type: str = "application/octet-stream"
+
+
+_SECRET = secrets.token_bytes(32)
+
+
+def in_address(what: str | bytes) -> str:
+    """Return an opaque name that stands for a class, pupil or record in URLs.
+
+    Addresses contain no real names, because browsers store addresses and send them to other computers. The
+    random names change with each start of the office.
+    """
+    data = what.encode() if isinstance(what, str) else what
+    return hashlib.blake2b(data, key=_SECRET, digest_size=12).hexdigest()
+
+
+def path_of(pupil: Pupil) -> str:
+    """Return the path of a pupil's page."""
+    return f"pupils/{in_address(pupil.pseudonym)}"
+
+
+Answer: TypeAlias = Page | GoTo | Download
+LOCKED = Page(template="unlock.html")
+"""Asks for the passphrase. After the passphrase, the same address shows the page that the user wanted."""
+ENDED = Page(template="ended.html")
+"""The last page, shown when the program ends."""

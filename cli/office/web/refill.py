@@ -1,0 +1,59 @@
+"""Fills in a form again with the values that were typed before the office was locked.
+
+Hidden fields, passphrases and files stay as they are on the page, so that the page shows everything that its
+button will do.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from cli.office.web.answers import PageRequest
+
+if TYPE_CHECKING:
+    from lxml.html import HtmlElement
+
+_KEPT = ("hidden", "password", "file")
+"""Types of fields that are not filled in."""
+_NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+"""Characters that lxml refuses. A text that is pasted from a word processor may contain them."""
+
+
+def refill(page: str, action: str, typed: PageRequest) -> str:
+    """Return a page's HTML with the ``typed`` values in the forms for ``action``, and details unfolded."""
+    from lxml import html  # most runs of the office refill no form
+
+    root = html.document_fromstring(page, parser=html.HTMLParser(huge_tree=True))
+    for element in root.iterfind(".//*[@autofocus]"):
+        del element.attrib["autofocus"]  # a second Enter after the passphrase would send the form
+    for details in root.iter("details"):
+        details.set("open", None)
+    for form in root.iter("form"):
+        if form.get("action") == action:
+            for field in form.iter("input", "select", "textarea"):
+                _fill(field, typed)
+    return html.tostring(root.getroottree(), encoding="unicode")
+
+
+def _fill(field: HtmlElement, typed: PageRequest) -> None:
+    """Put the typed text into a field, or mark exactly the chosen options, checkboxes and radio buttons."""
+    values = typed.texts(field.get("name", ""))
+    if field.tag == "select":
+        for option in field.iter("option"):
+            _mark(option, "selected", is_set=option.get("value", option.text) in values)
+    elif field.get("type") in ("checkbox", "radio"):
+        _mark(field, "checked", is_set=field.get("value") in values)
+    elif values and field.get("type") not in _KEPT:
+        text = _NOT_XML.sub("\N{REPLACEMENT CHARACTER}", values[0])
+        if field.tag == "textarea":
+            field.text = text
+        else:
+            field.set("value", text)
+
+
+def _mark(element: HtmlElement, attribute: str, *, is_set: bool) -> None:
+    if is_set:
+        element.set(attribute, None)
+    elif attribute in element.attrib:
+        del element.attrib[attribute]

@@ -1,0 +1,1 @@
+"""Exchanges entries and names between a school's computers."""

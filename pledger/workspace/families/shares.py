@@ -1,0 +1,181 @@
+"""Shares a family's records with another agency, and asks other agencies for records that families share.
+
+The staff of the other agency type the number that the family gave them, and the child's node shows the
+records. This computer does not keep the records. Only the day and a hash of the number are stored. So the
+computer can ask later whether the family has ended the sharing, and can tell the staff to destroy their
+notes.
+"""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from ledger.errors import LedgerError
+from ledger.records.slip import share_mark, share_of
+from ledger.sentence import Sentence
+from pledger.errors import Usage
+from pledger.i18n import current, say, translated
+from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
+from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.sync.session import Session
+
+_ENDING = 4
+"""Number of last digits that are kept. Staff find them on their notes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SharingTerms:
+    """The terms of a family for sharing: kinds of records, recipient, purpose and last day."""
+
+    kinds: Sequence[str]
+    recipient: str
+    purpose: str
+    until: datetime.date
+
+    def arguments(self, number: str, ledger_id: bytes, agency: str, text: Sentence) -> dict[str, Any]:
+        """Build the arguments of the request ``allow``, which lets another agency see the records.
+
+        ``text`` is what the family has read.
+        """
+        return {
+            "kinds": sorted(set(self.kinds)),
+            "recipient": self.recipient,
+            "purpose": self.purpose,
+            "until": self.until.isoformat(),
+            "lang": current(),
+            "text": hashlib.sha256(translated(text).encode()).hexdigest(),
+            "share": share_mark(share_of(number, ledger_id, agency)),
+        }
+
+
+def grouped(number: str) -> str:
+    """Return a number in groups of four digits."""
+    return " ".join(number[at : at + 4] for at in range(0, len(number), 4))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AnsweredQuery:
+    """A query whose records were shown to staff here."""
+
+    agency: str
+    """The agency whose node has shown the records."""
+    share: str
+    """The identifier of the share in hex: `share_of` the number."""
+    ending: str
+    """The last digits of the number."""
+    day: str
+    """The day of the query (ISO)."""
+    ended: str = ""
+    """The day on which the family ended the sharing; an empty text until the day is known."""
+
+
+QUERIES = SealedValue("queries", list[AnsweredQuery])
+
+
+def query(session: Session, number: str, agency: str) -> dict[str, Any]:
+    """Return the records that a family shares under ``number``, or ``{ended}`` if the sharing has ended.
+
+    The query is noted in the workspace. Raises `ProblemAnswer` if the node refuses.
+    """
+    share = share_of(number, session.workspace.ledger_id, agency)
+    answer = _ask(session, agency, share, "query")
+    if "records" in answer:
+        ending = re.sub("[^0-9]", "", number)[-_ENDING:]
+        asked = AnsweredQuery(
+            agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
+        )
+        QUERIES.write(
+            session.store,
+            [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked],
+        )
+    return answer
+
+
+def asked_before(session: Session) -> list[AnsweredQuery]:
+    """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
+    return list(QUERIES.read(session.store))
+
+
+def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
+    """Ask the nodes for each query whether the family has ended the sharing.
+
+    Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
+    requests.
+    """
+    queries, faults = asked_before(session), list[LedgerError]()
+    for place, asked in enumerate(queries):
+        if not asked.ended:
+            try:
+                queries[place] = replace(asked, ended=_fetch_end_day(session, asked))
+            except LedgerError as error:
+                faults.append(error)
+    QUERIES.write(session.store, queries)
+    return [asked for asked in queries if asked.ended], faults
+
+
+def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
+    """Report to the node, and so to the family, that all notes from an ended query are destroyed.
+
+    ``ending`` is the number or the last digits. Raises `Usage` if no query fits, or if the sharing has not
+    ended.
+    """
+    digits, ledger_id = re.sub("[^0-9]", "", ending), session.workspace.ledger_id
+    matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
+    if len(digits) > _ENDING:  # another family's number may end in the same digits
+        matches = [
+            asked for asked in matches if asked.share == share_of(digits, ledger_id, asked.agency).hex()
+        ]
+    if not matches:
+        raise Usage("nothing was shown here by a number that ends in {ending}", ending)
+    for ended in matches:
+        if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
+            raise Usage(
+                "the family still shares these records: type this command after the family has ended the "
+                "share"
+            )
+    QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in matches])
+    return matches[0]
+
+
+def only_other_agency(session: Session) -> str:
+    """Return the other agency of the ledger; raise `Usage` with all names if there are several."""
+    cards = session.follow().cards
+    others = sorted(set(cards.newest) - {session.workspace.settings.agency}) if cards else []
+    if len(others) != 1:
+        raise Usage(
+            "say which agency has the child's records, as the family told you: --at and one of {agencies}",
+            ", ".join(others) or "-",
+        )
+    return others[0]
+
+
+def _fetch_end_day(session: Session, asked: AnsweredQuery) -> str:
+    """Return the day on which the family ended the sharing; an empty text if it has not ended."""
+    return str(_ask(session, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
+
+
+def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
+    """Send a query about a family's shared records to another agency's node, with this key's grants; return
+    the answer."""
+    scopes = session.ask(ask_scopes)
+    if not scopes:
+        raise Usage("your agency's node has no grant of yours: ask your registrar")
+    own_agency = session.workspace.settings.agency
+    question = Query(word=word, agency=own_agency, share=share, scopes=scopes)
+    return session.ask_other(agency, lambda asker: ask_query(question, asker))
+
+
+def destroy_reminder(asked: AnsweredQuery) -> str:
+    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
+    return say(
+        "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
+        "then type pledger portfolio --shared {ending} --destroyed",
+        asked.ending,
+        asked.agency,
+        asked.ended,
+    )

@@ -1,0 +1,257 @@
+"""Brings the ledger up to date with a school's own system, without a person.
+
+=====================================  ===========================================================
+A row that                             is
+=====================================  ===========================================================
+is as in the last run                  left alone, without a question to the node
+is new                                 signed
+differs from the feed's own record     signed as a correction
+is anything else, or has gone missing  a case for the office (`pledger.workspace.store.feed_cases`)
+=====================================  ===========================================================
+
+The node tells a family whenever a key learns of a record that another key has signed. So the feed remembers
+the rows for which it got such an answer, and does not ask again.
+
+An export can be wrong as a whole, such as after a change of the scale. So a run that would correct more than
+a tenth of the source's live records signs nothing until a person has confirmed the corrections.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ledger.records.record import Record
+from ledger.records.vocabulary import FEED
+from ledger.sentence import pack
+from pledger.drafts.rows import Draft
+from pledger.errors import CellProblem, UnreadableSource, Usage
+from pledger.imports.account import Account
+from pledger.workspace.colleagues.catch_up import catch_up, exchange_with_colleagues
+from pledger.workspace.feed.source import FeedSource, SourceRows, read_source
+from pledger.workspace.recording.checks import DOUBTS, FACT_WITHDRAWN
+from pledger.workspace.recording.corrections import (
+    DEFAULT_REASON,
+    Corrector,
+    MendedRecord,
+    check_mends,
+    record_mends,
+)
+from pledger.workspace.recording.plan import ListPlan, make_judged_plan, record_plan
+from pledger.workspace.recording.submit import Recording
+from pledger.workspace.store.encrypted import SealedTable
+from pledger.workspace.store.feed_cases import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
+from pledger.workspace.store.history import live_in
+from pledger.workspace.sync.session import Session
+
+CORRECTED_ONE_IN = 10
+"""A run may correct one in so many live records without a person."""
+
+_LAST_ROWS = SealedTable("feed_rows", str, dict[bytes, bool])
+"""Name of a source to the `row_digest` of each row in the last run, with whether the ledger had the row
+already by a record from elsewhere."""
+_LASTING: tuple[CaseReason, ...] = ("conflict", "withdrawn", "doubt")
+"""Cases that last as long as their row is unchanged. Only a person ends them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FeedRun:
+    """The result of a feed's run, with the numbers of unchanged, new and changed rows."""
+
+    unchanged: int
+    new: int
+    changed: int
+    """Number of rows that differ from the feed's own records."""
+    unwanted: int
+    """Number of rows that a family has declined, or has had erased."""
+    live: int
+    """Number of live records that the feed had signed for this source before the run."""
+    is_held: bool
+    """Whether nothing was signed, because the corrections wait for a person."""
+    cases: Sequence[FeedCase]
+    """The cases that nobody has decided."""
+    account: Account | None
+    added: Recording = field(default_factory=Recording)
+    corrected: Recording = field(default_factory=Recording)
+
+
+def run_feed(
+    session: Session, source: FeedSource, *, confirmed: int | None = None, dry_run: bool = False
+) -> FeedRun:
+    """Sign what is new or changed in a source, and send the rest to the colleagues as cases.
+
+    ``confirmed`` is the number of corrections that a person has allowed. With ``dry_run`` nothing is signed,
+    and the list stays as it is. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a
+    key that is no feed's. Nothing is signed then.
+    """
+    catch_up(session)
+    if not any(one.key == session.signer.public_key and one.role == FEED for one in session.colleagues()):
+        raise Usage("this key has no rights as a feed: the registrar types pledger admit CODE --role feed")
+    now_ms = int(session.now().timestamp() * 1000)
+    before = OWN_LISTS.read(session.store).get(source.name, FeedList())
+    try:
+        rows = read_source(session, source)
+    except UnreadableSource:
+        if not dry_run:
+            _send_list(session, source.name, replace(before, tried_ms=now_ms))
+        raise
+    comparison = _Comparison(session, source.name, rows, before, now_ms)
+    run, cases = comparison.outcome(confirmed)
+    if dry_run:
+        return run
+    _LAST_ROWS.put(session.store, {source.name: comparison.rows})
+    if not run.is_held:
+        mends = comparison.mends()
+        check_mends(session, mends, needs_node=True)
+        added = record_plan(session, comparison.plan, offline=False)
+        run = replace(run, added=added, corrected=record_mends(session, mends, offline=False))
+    _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
+    return run
+
+
+def _send_list(session: Session, source: str, listed: FeedList) -> None:
+    OWN_LISTS.write(session.store, OWN_LISTS.read(session.store) | {source: listed})
+    exchange_with_colleagues(session)
+
+
+def correction_to(builder: Corrector, old: Record, draft: Draft) -> MendedRecord:
+    """Build the correction after which a record has exactly the values of a row."""
+    return builder.change(old, {**dict.fromkeys(old.fields), **draft.fields}, {}, DEFAULT_REASON, draft.label)
+
+
+def problems_by_row(plan: ListPlan) -> dict[tuple[str, str], list[CellProblem]]:
+    """Return the problems of a plan by `Draft.where`."""
+    by_row = dict[tuple[str, str], list[CellProblem]]()
+    for problem in plan.problems:
+        by_row.setdefault(problem.where, []).append(problem)
+    return by_row
+
+
+class _Comparison:
+    """Compares the rows of a source with the feed's records, and asks the node about the differences."""
+
+    def __init__(
+        self, session: Session, source: str, rows: SourceRows, before: FeedList, now_ms: int
+    ) -> None:
+        self._session, self._rows, self._now_ms = session, rows, now_ms
+        self._before = {case.key: case for case in before.cases}
+        entries = session.outbox.entries()
+        sources = {
+            record.hash: label.partition(" ")[0]
+            for stored in entries
+            for record, label in zip(stored.records, stored.labels, strict=True)
+        }
+        others = OWN_LISTS.read(session.store).keys() - {source}  # two sources must not undo each other
+        self._own = {record.hash: record for record in live_in(entries) if sources[record.hash] not in others}
+        self._of_source = [record for name, record in self._own.items() if sources[name] == source]
+
+        drafts = {
+            row_digest(draft.pseudonym, draft.kind, draft.fields): draft._replace(
+                label=f"{source} row {draft.row}"
+            )
+            for draft in rows.drafts
+        }
+        self._lasting = [case for case in before.cases if _is_lasting(case) and case.row in drafts]
+        signed = {row_digest(record.pseudonym, record.kind, record.fields) for record in self._own.values()}
+        # A row that returns is asked about too: a person may have changed its record meanwhile.
+        last = _LAST_ROWS.get(session.store, source) or {}
+        known = {digest for digest, is_elsewhere in last.items() if is_elsewhere or digest in signed}
+        known |= {case.row for case in self._lasting}
+        asked = [draft for digest, draft in drafts.items() if digest not in known]
+        self._unasked = len(drafts) - len(asked)
+
+        self.plan = make_judged_plan(session, asked, skips_erased=True)
+        found = self.plan.foreseen.recorded() if self.plan.foreseen else []
+        elsewhere = {
+            row_digest(record.pseudonym, record.kind, record.fields)
+            for record in found
+            if record.hash not in self._own
+        }
+        self.rows = {digest: digest in elsewhere or last.get(digest, False) for digest in drafts}
+        problems = problems_by_row(self.plan)
+        self._found = [
+            (draft, self._case_of(draft, problems[draft.where])) for draft in asked if draft.where in problems
+        ]
+        self._changed = [(draft, case) for draft, case in self._found if case.reason == "held"]
+
+    def outcome(self, confirmed: int | None) -> tuple[FeedRun, tuple[FeedCase, ...]]:
+        """Return the run before anything is signed, and all cases of the new list."""
+        unconfirmed = [case for _, case in self._changed if case.decision == "open"]
+        is_held = confirmed != len(self._changed) and (
+            len(unconfirmed) * CORRECTED_ONE_IN > len(self._own)
+            or any(case.key in self._before for case in unconfirmed)
+        )
+        cases = [
+            *self._lasting,
+            *(case for _, case in self._found if is_held or case.reason != "held"),
+            *map(self._continued, (*self._rows.cases, *self._missing())),
+        ]
+        distinct = tuple({case.key: case for case in cases}.values())
+        run = FeedRun(
+            unchanged=self._unasked - len(self._lasting) + self.plan.known,
+            new=len(self.plan.drafts),
+            changed=len(self._changed),
+            unwanted=self._rows.declined + len(self.plan.skipped),
+            live=len(self._own),
+            is_held=is_held,
+            cases=[case for case in distinct if case.decision == "open"],
+            account=self._rows.account,
+        )
+        return run, distinct
+
+    def mends(self) -> list[MendedRecord]:
+        """Build the corrections of the feed's own records."""
+        builder = Corrector(self._session)
+        return [correction_to(builder, self._own[case.record], draft) for draft, case in self._changed]
+
+    def _case_of(self, draft: Draft, problems: Sequence[CellProblem]) -> FeedCase:
+        """Return the case of a row that cannot be signed as a new record. Each correction is ``held``."""
+        existing = next(
+            (one.existing for one in problems if one.existing and one.correction is not None), None
+        )
+        others = [problem for problem in problems if problem.correction is None]
+        codes = {problem.code for problem in others}
+        reason: CaseReason = "withdrawn" if FACT_WITHDRAWN in codes else "doubt"
+        if not codes <= DOUBTS or not (existing or others):
+            reason = "unclear"
+        elif existing:
+            reason = "held" if existing.hash in self._own and not others else "conflict"
+        case = FeedCase(
+            reason=reason,
+            pseudonym=draft.pseudonym,
+            kind=draft.kind,
+            fields=draft.fields,
+            record=existing.hash if existing else b"",
+            texts=tuple(pack(problem.text) for problem in others),
+        )
+        return self._continued(case)
+
+    def _continued(self, case: FeedCase) -> FeedCase:
+        """Return a case with the time and the decision from the last run; a new case starts now."""
+        return self._before.get(case.key) or replace(case, since_ms=self._now_ms)
+
+    def _missing(self) -> Iterator[FeedCase]:
+        """Yield a case for each record of the source that has no row.
+
+        A journal forgets past school years, and pupils who have left. Their records are not missed.
+        """
+        drafts, tags = self._rows.drafts, self._session.outbox.tags
+        facts = {tags.fact(draft.pseudonym, draft.identity) for draft in drafts}
+        first_year = min((draft.period for draft in drafts), default="")
+        pupils: Mapping[bytes, str] = {
+            pupil.pseudonym: pupil.local_id
+            for pupil in self._session.register.pupils.values()
+            if not pupil.left
+        }
+        expected = {pseudonym for pseudonym, local_id in pupils.items() if local_id not in self._rows.unsure}
+        for record in self._of_source:
+            if (
+                record.period >= first_year
+                and record.pseudonym in expected
+                and tags.fact_of(record) not in facts
+            ):
+                yield FeedCase(reason="missing", pseudonym=record.pseudonym, record=record.hash)
+
+
+def _is_lasting(case: FeedCase) -> bool:
+    return case.reason in _LASTING or (case.reason == "held" and case.decision == "leave")

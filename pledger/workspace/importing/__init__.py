@@ -1,0 +1,1 @@
+"""Turns a school's file into records to sign."""

@@ -1,0 +1,1 @@
+"""Pupils, classes and terms, without storage."""

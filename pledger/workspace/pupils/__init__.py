@@ -1,0 +1,1 @@
+"""Enrols pupils and moves them through the school."""

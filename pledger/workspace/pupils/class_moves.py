@@ -1,0 +1,134 @@
+"""Drafts the enrolments that move pupils to another class, and finds moves that are unusual."""
+
+from __future__ import annotations
+
+import datetime
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ledger.records.record_types import school_year
+from pledger.drafts.rows import Draft, WriterContext, make_records
+from pledger.errors import CellProblem, ListRefused, Usage
+from pledger.i18n import say
+from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
+from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, make_plan, send_first
+from pledger.workspace.recording.submit import typed_draft
+from pledger.workspace.sync.session import Session
+
+
+def next_class(name: str) -> str:
+    """Return the name of a class a year later: ``7а`` becomes ``8а``."""
+    return LEVEL.sub(lambda found: str(int(found[0]) + 1), name, count=1)
+
+
+@dataclass(slots=True, kw_only=True)
+class Move:
+    """The records that move pupils to a class, and the names of the classes.
+
+    Records do not contain these names.
+    """
+
+    drafts: list[Draft] = field(default_factory=list)
+    classes: dict[bytes, str] = field(default_factory=dict)
+    """Pseudonym to the name of the new class."""
+
+
+def check_enrolments_unchanged(session: Session, move: Move) -> None:
+    """Raise `ListRefused` if a colleague has withdrawn or corrected the present enrolment of a pupil.
+
+    The class register on this computer does not know the colleague's change, so the pupil would move up from
+    a wrong class.
+    """
+    pupils = [session.register.pupils[draft.local_id] for draft in move.drafts]
+    enrolled = [(pupil, enrolment) for pupil in pupils if (enrolment := pupil.enrolment) is not None]
+    drafts, writer = list[Draft](), session.writer()
+    for pupil, enrolment in enrolled:
+        given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
+        cells = _enrolment_cells(pupil, given, "")
+        drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
+    foreseen = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
+    if foreseen is None:
+        return
+    changed = [
+        pupil.local_id
+        for (pupil, enrolment), verdict in zip(enrolled, foreseen.verdicts, strict=True)
+        if verdict.word in ("new", "withdrawn") or verdict.existing not in (None, enrolment.record)
+    ]
+    if changed:
+        text = say(
+            "somebody else has changed the enrolment since: {names}. Take over that colleague's lists "
+            "(Settings, Colleagues), then move the pupils up again",
+            some_of(changed),
+        )
+        raise ListRefused([CellProblem(file=say("Move up"), text=text)])
+
+
+def plan_move(session: Session, move: Move) -> ListPlan:
+    """Check the enrolments of a move here and at the node. Nothing is signed."""
+    if send_first(session) and not session.outbox.waiting():
+        check_enrolments_unchanged(session, move)
+    return make_plan(session, move.drafts, offline=False, again=True)
+
+
+def doubts_about(session: Session, move: Move) -> list[str]:
+    """Return warnings about pupils whose move to another class is unusual.
+
+    Usually a pupil stays at the same level or goes on by one level, and only once in a school year.
+    """
+    odd = dict[tuple[str, str], list[Draft]]()
+    for draft in move.drafts:
+        pupil, level = session.register.pupils[draft.local_id], draft.fields["class_level"]
+        steps = level - int(pupil.level) if pupil.level.isdecimal() else 1
+        since = datetime.date.fromisoformat(pupil.since) if steps == 1 and pupil.since else None
+        is_second = since is not None and school_year(since) == draft.period
+        if steps not in (0, 1) or is_second:
+            odd.setdefault((pupil.level, str(level)), []).append(draft)
+    return [
+        say(
+            "{count} pupil would go from year {old} to year {new}. Pupils normally move up by one year, once "
+            "in a school year ({year}): {names}. Is that what you want?",
+            len(drafts),
+            old,
+            new,
+            drafts[0].period,
+            some_of([draft.local_id for draft in drafts]),
+            plural="{count} pupils would go from year {old} to year {new}. Pupils normally move up by one "
+            "year, once in a school year ({year}): {names}. Is that what you want?",
+        )
+        for (old, new), drafts in odd.items()
+    ]
+
+
+def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date: str) -> Move:
+    """Draft the enrolment records that move pupils to a class; raise `Usage` if the class name has no level.
+
+    ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
+    """
+    if not (level := LEVEL.match(to_class)):
+        raise Usage('{name} must begin with the class level, such as 8 or "8а"', repr(to_class))
+    move, writer = Move(), session.writer()
+    for pupil in leaving:
+        cells = _enrolment_cells(pupil, {"class_level": level[0]}, date)
+        move.drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
+        move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
+    return move
+
+
+def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, day: str) -> Draft:
+    """Draft a pupil's enrolment in a class whose name has a level. Raises `ListRefused` if invalid."""
+    level = LEVEL.search(class_name)
+    assert level is not None
+    given = {"class_level": level[0], "entry_type": "other" if level[0] == pupil.level else "next_year"}
+    return typed_draft(
+        writer, "enrolment", pupil.local_id, _enrolment_cells(pupil, given, day), say("Move up")
+    )
+
+
+def _enrolment_cells(pupil: Pupil, given: Mapping[str, str], date: str) -> dict[str, str]:
+    """Return the values for an enrolment. Values that are not ``given`` come from the class register."""
+    level = given.get("class_level", "")
+    stage = VOCATIONAL if pupil.stage == VOCATIONAL else stage_of(level)
+    stage = stage if pupil.stage else ""  # England's enrolments have no stage
+    defaults = {"stage": stage, "entry_type": "next_year", "date": date}
+    return {name: text for name, text in {**defaults, **given}.items() if text}

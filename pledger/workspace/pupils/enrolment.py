@@ -1,0 +1,388 @@
+"""Enrols the children in a class list. Each child also gets a record of the notice that the family was shown.
+
+A known local id is accepted only with the same name. A child in the class register is never enrolled a second
+time. If a child has left and is in the list again, the child has come back and gets a new portfolio. If a
+child has the same name as a known pupil, both may be one child. In the last two cases only a person can
+decide, so the child is enrolled only after a confirmation.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Literal, TypeAlias
+
+from ledger.errors import Malformed
+from ledger.records.record import PSEUDONYM_BYTES
+from ledger.records.rights import is_kept_by, new_portfolio
+from pledger.drafts.names import is_named, loose
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, WriterContext, draft_row
+from pledger.errors import CellProblem, Usage
+from pledger.i18n import family_languages, say
+from pledger.workspace.model.pupil import LEVEL, Namesakes, Pupil, stage_of
+from pledger.workspace.recording.plan import ListPlan, record_plan
+from pledger.workspace.recording.submit import Recording, typed_draft
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import PupilNames
+from pledger.workspace.sync.session import Session
+
+ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
+ISO_DATE_CHARS = 10
+_CLASS = re.compile(
+    r'(?:класс )?0?(1[0-2]|[0-9])[ "«_-]*((?:[а-яёa-z]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
+)
+"""Forms of a class name: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShownNotice:
+    """The text that the families were shown before the first record, and the day."""
+
+    text_hash: bytes
+    """The SHA-256 of the file with the text."""
+    shown_on: datetime.date
+    language: str = ""
+    """The language of the text; "" for the first of the ledger's `family_languages`."""
+
+    @property
+    def fields(self) -> dict[str, str]:
+        """The fields of the record that says which privacy notice the family was shown, and when."""
+        return {
+            "text_hash": self.text_hash.hex(),
+            "lang": self.language,
+            "shown_on": self.shown_on.isoformat(),
+            "channel": "paper",
+        }
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListedChild:
+    """A child in a class list, compared with the class register."""
+
+    row: Row
+    """The row of the list, with the missing cells filled in."""
+    state: ChildState
+    pupil: Pupil
+    """The pupil to enrol, or the pupil in the class register."""
+    text: str = ""
+    """A question that only a person can answer, or an error."""
+    is_chosen: bool = False
+    """Whether the child will be enrolled."""
+    is_open: bool = False
+    """Whether a person still has to decide if the child will be enrolled."""
+
+    @property
+    def has_tick(self) -> bool:
+        """Whether a person can choose if the child will be enrolled."""
+        return self.state in ("new", "back", "namesake")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Enrolment:
+    """The children in a class list, and the records for the children who will be enrolled."""
+
+    children: Sequence[ListedChild]
+    drafts: Sequence[Draft] = ()
+    problems: Sequence[CellProblem] = ()
+    refused: Sequence[OutboxEntry] = field(default=(), repr=False)
+    """Enrolments that the node refused earlier. Their pupils are not in the class register."""
+
+    @property
+    def chosen(self) -> list[ListedChild]:
+        """The children who will be enrolled."""
+        return [child for child in self.children if child.is_chosen]
+
+    @property
+    def classes(self) -> Mapping[str, int]:
+        """Class name to the number of children who will be enrolled in the class."""
+        return Counter(child.row.cells["class"] for child in self.chosen)
+
+    @property
+    def named(self) -> PupilNames:
+        """Names and classes of the children who will be enrolled. Records do not contain them."""
+        return PupilNames(
+            newcomers=tuple(child.pupil for child in self.chosen if not child.pupil.is_enrolled),
+            classes={child.pupil.pseudonym: child.row.cells["class"] for child in self.chosen},
+        )
+
+    @property
+    def here(self) -> int:
+        """Number of listed children who are in the class register already and stay unchanged."""
+        return sum(child.state == "here" and not child.is_chosen for child in self.children)
+
+
+def read_enrolment(
+    session: Session,
+    rows: Iterable[Row],
+    notice: ShownNotice,
+    said: Mapping[str, bool],
+    *,
+    again: bool = False,
+) -> Enrolment:
+    """Compare a class list with the class register; return each child's state, and drafts for new children.
+
+    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled. With ``again``
+    the children in the class register are enrolled again.
+    """
+    refused = [
+        stored
+        for stored in session.outbox.waiting(with_refused=True)
+        if stored.changes and stored.state == "refused"
+    ]
+    refused_pupils = [change.pupil for stored in refused for change in stored.changes]
+    finder = _ChildFinder(session, refused_pupils, notice, said, again=again)
+    children = [finder.find(row) for row in rows]
+    drafts, problems = _drafts(session, children, notice)
+    return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
+
+
+def record_enrolment(session: Session, enrolment: Enrolment, plan: ListPlan, *, offline: bool) -> Recording:
+    """Sign and send the ``plan`` of an enrolment, and write the children into the class register.
+
+    Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now.
+    """
+    recording = record_plan(session, plan, named=enrolment.named, offline=offline)
+    enrolled = set() if recording.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
+    for stored in enrolment.refused:
+        if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
+            session.outbox.drop(stored)
+    return recording
+
+
+def _drafts(
+    session: Session, children: Iterable[ListedChild], notice: ShownNotice
+) -> tuple[list[Draft], list[CellProblem]]:
+    """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
+    drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
+    notice = replace(notice, language=notice.language or family_languages(session.record_schema)[0])
+    chosen = [child for child in children if child.is_chosen]
+    writer = replace(
+        session.writer(),
+        pseudonyms={child.pupil.local_id: child.pupil.pseudonym for child in chosen},
+        schools={},
+    )
+    for child in children:
+        if child.state == "wrong":
+            problems.append(child.row.problem("name", child.text, "pupil.invalid"))
+    for child in chosen:
+        notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields})
+        names = (LOCAL_ID, *kinds["enrolment"].fields)
+        enrolment_row = child.row._replace(
+            cells={name: text for name, text in child.row.cells.items() if name in names}
+        )
+        for kind, row in (("notice", notice_row), ("enrolment", enrolment_row)):
+            draft = draft_row(row, kinds[kind], writer)
+            if isinstance(draft, Draft):
+                drafts.append(draft._replace(label=f"{draft.label} {kind}"))
+            else:
+                problems += draft
+    return drafts, problems
+
+
+def class_in_row(cells: Mapping[str, str]) -> tuple[str, str]:
+    """Return the usual spelling of the class in a row of a class list, and its level or ""."""
+    name_parts = _CLASS.fullmatch(cells["class"])
+    level = LEVEL.search(cells.get("class_level", "") or cells["class"])
+    number = level[0].lstrip("0") or "0" if level else ""
+    name = name_parts[1] + name_parts[2] if name_parts else cells["class"]
+    return name if LEVEL.search(name) else number + name, number
+
+
+class _ChildFinder:
+    """Compares the children in a list with the class register, row by row."""
+
+    def __init__(
+        self,
+        session: Session,
+        before: Iterable[Pupil],
+        notice: ShownNotice,
+        said: Mapping[str, bool],
+        *,
+        again: bool,
+    ) -> None:
+        """Index the class register. ``before`` are pupils of refused enrolments; ``said`` has choices."""
+        register = session.register
+        self._unit, self._notice, self._said, self._again = (
+            session.workspace.settings.unit,
+            notice,
+            said,
+            again,
+        )
+        self._pupils = register.pupils
+        pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
+        self._before = {
+            pupil.local_id: pupil
+            for pupil in (*register.withdrawn, *before)
+            if pupil.pseudonym not in pseudonyms
+        }
+        self._similar, self._namesakes = SimilarIds(register.pupils), Namesakes(register.pupils.values())
+        self._seen = set[str]()
+        self._last_numbers: dict[str, int] = {}
+        """Class name to the number of the last local id that was made. All smaller numbers are taken."""
+
+    def find(self, row: Row) -> ListedChild:
+        """Compare a class list's row with the register: the child is known, back again, new, or an error."""
+        row = self._with_defaults(row)
+        name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
+        known = self._pupils.get(local_id) if local_id else self._find_in_class(name, row.cells["class"])
+        if known is not None and not is_named(known.name, name):
+            text = say(
+                "{local_id} is {name} in the class register: another child needs another number",
+                local_id,
+                known.name,
+            )
+            return ListedChild(row=row, state="wrong", pupil=known, text=text)
+        if known is not None and known.local_id not in self._seen:
+            self._seen.add(known.local_id)
+            row = row._replace(cells={**row.cells, LOCAL_ID: known.local_id})
+            return self._returning_child(row, known) if known.left else self._already_enrolled(row, known)
+        return self._new_child(row, name, local_id)
+
+    def _with_defaults(self, row: Row) -> Row:
+        """Return the row with level and stage of the class, and with default values for empty cells."""
+        cells = row.cells
+        class_name, number = class_in_row(cells)
+        defaults = {
+            "entry_type": "new" if number in ("0", "1") else "next_year",
+            "date": self._notice.shown_on.isoformat(),
+        }
+        follows = {
+            "class": class_name,
+            "class_level": number,
+            "stage": cells.get("stage", "") or stage_of(number),
+        }
+        return row._replace(cells={**defaults, **cells, **follows})
+
+    def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
+        called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
+        classmates = (
+            pupil for pupil in called if loose(pupil.class_name) == loose(class_name) and not pupil.alias_of
+        )
+        return next((pupil for pupil in classmates if pupil.is_enrolled), None)
+
+    def _already_enrolled(self, row: Row, known: Pupil) -> ListedChild:
+        """Build the list entry for a child who is already in the class register.
+
+        The class does not change.
+        """
+        text = ""
+        if known.class_name and loose(row.cells["class"]) != loose(known.class_name):
+            text = say(
+                "is in {class_name} in the class register, and stays there: move the class up in the office",
+                known.class_name,
+            )
+        return ListedChild(row=row, state="here", pupil=known, text=text, is_chosen=self._again)
+
+    def _returning_child(self, row: Row, known: Pupil) -> ListedChild:
+        """Build the list entry for a child who left and comes back, with a new pseudonym.
+
+        The family's slips from the first stay must not open the new records.
+        """
+        pupil = Pupil(
+            local_id=known.local_id,
+            pseudonym=self._pseudonym_for(known.local_id, known.name),
+            name=known.name,
+        )
+        is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
+        day = max(row.cells["date"], known.left[:ISO_DATE_CHARS])
+        row = row._replace(cells={**row.cells, "entry_type": "re_entry", "date": day})
+        text = say("has left ({left}). Comes back: new portfolio", known.left)
+        return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
+
+    def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
+        """Build the list entry for a child whom the class register lacks; ask about a namesake."""
+        fault = self._similar.fault(local_id) if local_id else ""
+        local_id = local_id or self._next_id(row.cells["class"])
+        nobody = Pupil(local_id=local_id, pseudonym=bytes(PSEUDONYM_BYTES), name="?")
+        if local_id in self._seen:
+            fault = say("is in this list twice: keep one row for each pupil")
+        elif re.search(r"\d", name) and not re.search(r"\d", local_id):
+            fault = say("a number, not a name: are the columns of names and local ids swapped?")
+        if fault:
+            return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
+        try:
+            pupil = Pupil(local_id=local_id, pseudonym=self._pseudonym_for(local_id, name), name=name)
+        except Malformed as error:
+            return ListedChild(row=row, state="wrong", pupil=nobody, text=str(error))
+        row = row._replace(cells={**row.cells, LOCAL_ID: local_id})
+        namesakes = self._namesakes.of(pupil)
+        self._similar.add(local_id)
+        self._namesakes.add(pupil)
+        self._seen.add(local_id)
+        if not namesakes:
+            return ListedChild(row=row, state="new", pupil=pupil, is_chosen=self._said.get(row.address, True))
+        namesake = namesakes[0]
+        where = (
+            say("left: {left}", namesake.left)
+            if namesake.left
+            else namesake.class_name or say("in this list")
+        )
+        text = say(
+            "{name} is there already, as {other} ({where}). Another child?",
+            namesake.name,
+            namesake.local_id,
+            where,
+        )
+        return self._child_to_confirm(row, "namesake", pupil, text, is_usual=False)
+
+    def _child_to_confirm(
+        self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool
+    ) -> ListedChild:
+        """Build a list entry that a person ticks for enrolment; without a choice, ``is_usual`` decides."""
+        choice = self._said.get(row.address, self._said.get(pupil.local_id))
+        return ListedChild(
+            row=row,
+            state=state,
+            pupil=pupil,
+            text=text,
+            is_chosen=is_usual if choice is None else choice,
+            is_open=choice is None and not is_usual,
+        )
+
+    def _next_id(self, class_name: str) -> str:
+        """Return the next free local id in a class, for lists without local ids."""
+        number = self._last_numbers.get(class_name, 1)
+        while self._similar.fault(local_id := f"{class_name}-{number:03}"):
+            number += 1
+        self._last_numbers[class_name] = number
+        return local_id
+
+    def _pseudonym_for(self, local_id: str, name: str) -> bytes:
+        """Return the pseudonym for a child: new, or from a refused or withdrawn enrolment.
+
+        Records may wait for the earlier pseudonym.
+        """
+        earlier = self._before.get(local_id)
+        if earlier and is_named(earlier.name, name) and is_kept_by(earlier.pseudonym, self._unit):
+            return earlier.pseudonym
+        return new_portfolio(self._unit, os.urandom)
+
+
+def draft_leaving(writer: WriterContext, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
+    """Return the draft of the record that says that a pupil leaves the school.
+
+    The pupil stays in the class register, and can still be found there.
+    """
+    return typed_draft(writer, "transfer", pupil.local_id, cells, pupil.local_id)
+
+
+def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
+    """Return the draft of a record that says that two pupils are one child.
+
+    New records go to the first pupil. Both pseudonyms stay in the class register, because records exist under
+    both.
+    """
+    if pupil == other:
+        raise Usage("{local_id} is named twice: give the two local ids of the child", pupil.local_id)
+    if pupil.alias_of:
+        raise Usage(
+            "{local_id} is already a second local id of {other}: give that id first",
+            pupil.local_id,
+            pupil.alias_of,
+        )
+    cells = {"other_pseudonym": other.pseudonym.hex()}
+    return typed_draft(session.writer(), "alias", pupil.local_id, cells, pupil.local_id)

@@ -1,0 +1,269 @@
+"""Keeps the draft of a new school year: who leaves, who goes into which class, and who is new.
+
+A ledger accepts no record about the future. So the draft stays on this computer, and each step is signed on
+or after its day. The class register decides which steps remain: a step that anybody has signed leaves the
+draft, and a pupil without a step gets a proposed step. So nobody is forgotten, and nobody moves twice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import date, timedelta
+from typing import NamedTuple
+
+from ledger.records.record_types import RecordSchema
+from ledger.sentence import Sentence
+from pledger.drafts.names import is_named, loose
+from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.errors import Usage
+from pledger.workspace.model.pupil import LEVEL, Pupil
+from pledger.workspace.pupils.class_moves import next_class
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.register import Register
+
+PREPARED_FROM_MONTH = 6
+"""From June on, "the new school year" is the year that begins in September."""
+CLASS_CHARS_MAX = 20
+_FINAL_LEVELS = (4, 6, 9, 11, 12, 13)
+"""Levels after which schools end. A school that has begun with its seventh classes has no leavers."""
+
+
+class Step(NamedTuple):
+    """What becomes of a pupil: a class in the new year, or else the way of leaving."""
+
+    class_name: str = ""
+    exit_type: str = ""
+    day: str = ""
+    """The pupil's own first or last day (ISO); empty for the day of the whole school."""
+
+
+class ExpectedChild(NamedTuple):
+    """A child in the new class list whom the class register lacks. Unknown values are empty."""
+
+    name: str
+    class_name: str
+    local_id: str
+    entry_type: str
+    day: str
+
+    def row(self, number: int, first_day: str) -> Row:
+        """Return the child as a row of a class list."""
+        is_beginner = level_of(self.class_name) <= 1
+        cells = {
+            "name": self.name,
+            "class": self.class_name,
+            "date": self.day or first_day,
+            "entry_type": self.entry_type or ("new" if is_beginner else "transfer"),
+        }
+        return Row(0, cells | ({LOCAL_ID: self.local_id} if self.local_id else {}), cell=str(number))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class YearDraft:
+    """The steps into a new school year that are not signed yet. Bytes are pseudonyms, and days are ISO."""
+
+    year: int = 0
+    """The calendar year in which the school year begins."""
+    last_day: str = ""
+    """The day on which the leavers leave."""
+    first_day: str = ""
+    is_saved: bool = False
+    """Whether a person has looked through the proposed steps. Nothing is signed before."""
+    steps: Mapping[bytes, Step] = field(default_factory=dict)
+    enrolments: Mapping[bytes, bytes] = field(default_factory=dict)
+    """Hash of the enrolment from which each pupil's step leads on."""
+    newcomers: tuple[ExpectedChild, ...] = ()
+    unlisted: tuple[bytes, ...] = ()
+    """Pupils whom the list of their new class lacks."""
+    overtaken: tuple[bytes, ...] = ()
+    """Pupils whose step was replaced or dropped, because their class changed after the step was made."""
+
+    def day_of(self, pupil: Pupil, today: date) -> str:
+        """Return the day of a pupil's step. A pupil has at most one enrolment on a day."""
+        step = self.steps[pupil.pseudonym]
+        if step.exit_type and not step.day and _enrolled_on(pupil) > self.last_day:
+            return today.isoformat()  # nobody leaves before coming
+        if step.exit_type:
+            return step.day or self.last_day
+        if _enrolled_on(pupil) < (first_day := step.day or self.first_day):
+            return first_day
+        return max(today, date.fromisoformat(_enrolled_on(pupil)) + timedelta(days=1)).isoformat()
+
+    def is_repeating(self, pupil: Pupil) -> bool:
+        """Return whether a pupil's step leads to the level of the old year again."""
+        class_name = self.steps.get(pupil.pseudonym, Step()).class_name
+        is_same = bool(class_name) and level_of(class_name) == level_of(pupil.class_name)
+        return is_same and not (self.has_begun(pupil) or self.is_admitted_for(pupil))
+
+    def has_begun(self, pupil: Pupil) -> bool:
+        """Return whether a pupil's class in the class register is one of the new year."""
+        return _enrolled_on(pupil) >= f"{self.year}-08-01"
+
+    def is_admitted_for(self, pupil: Pupil) -> bool:
+        """Return whether a pupil came to the school in this summer or later."""
+        return all(movement.day >= f"{self.year}-06-01" for movement in pupil.movements if movement.day)
+
+    def day_fault(self, day: str, *, is_last: bool) -> str:
+        """Return why a text cannot be a leaver's last day, or else a first day; "" if it can."""
+        earliest = f"{self.year}-05-01" if is_last else f"{self.year}-08-01"
+        try:
+            is_fitting = earliest <= day == date.fromisoformat(day).isoformat() <= f"{self.year}-12-31"
+        except ValueError:
+            is_fitting = False
+        if is_fitting:
+            return ""
+        if is_last:
+            return Sentence("the last day must be between May and December {year}, not {day}", self.year, day)
+        return Sentence("the first day must be between August and December {year}, not {day}", self.year, day)
+
+
+_DRAFT = SealedValue("new_year", YearDraft)
+
+
+def level_of(class_name: str) -> int:
+    """Return the level in the name of a class; 0 if the name has no number."""
+    level = LEVEL.search(class_name)
+    return int(level[0]) if level else 0
+
+
+def class_fault(name: str) -> str:
+    """Return why a text cannot be the name of a class; "" if it can."""
+    if LEVEL.search(name) and len(name) <= CLASS_CHARS_MAX and name.isprintable():
+        return ""
+    return Sentence("«{name}» is no name of a class: write it with its year, such as 8A", name)
+
+
+def read_draft(store: SealedStore, register: Register, record_schema: RecordSchema, today: date) -> YearDraft:
+    """Return the draft of the school year that is next or has just begun, with a step for each open pupil."""
+    year = today.year - (today.month < PREPARED_FROM_MONTH)
+    draft = _DRAFT.read(store)
+    if draft.year != year:
+        has_quarters = "q1" in record_schema.kinds["subject_result"].schema["properties"]["term"]["enum"]
+        last_day = f"{year}-06-30" if has_quarters else f"{year}-07-20"
+        draft = YearDraft(year=year, last_day=last_day, first_day=f"{year}-09-01")
+    return brought_up_to_date(draft, [*register.pupils.values()])
+
+
+def write_draft(store: SealedStore, draft: YearDraft) -> None:
+    """Store the draft in place of the earlier draft, durable on return."""
+    _DRAFT.write(store, draft)
+
+
+def brought_up_to_date(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
+    """Return the draft with exactly the steps and newcomers that the class register still lacks."""
+    here = [pupil for pupil in pupils if pupil.is_here]
+    steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
+    by_class = dict[str, list[Step]]()
+    for pupil in here:
+        if pupil.pseudonym in steps and not (draft.has_begun(pupil) or draft.is_admitted_for(pupil)):
+            by_class.setdefault(pupil.class_name, []).append(steps[pupil.pseudonym])
+    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
+    top = max((level_of(pupil.class_name) for pupil in of_old_year), default=0)
+    for pupil in here:
+        if pupil.pseudonym in steps or draft.has_begun(pupil):
+            continue
+        if draft.is_admitted_for(pupil):
+            steps[pupil.pseudonym] = Step(pupil.class_name)
+        elif pupil.class_name in by_class:
+            steps[pupil.pseudonym] = usual_step(by_class[pupil.class_name])
+        elif level_of(pupil.class_name) == top and top in _FINAL_LEVELS:
+            steps[pupil.pseudonym] = Step(exit_type="completed")
+        else:
+            steps[pupil.pseudonym] = Step(next_class(pupil.class_name))
+    overtaken = [pupil.pseudonym for pupil in here if _is_overtaken(draft, pupil, steps.get(pupil.pseudonym))]
+    return replace(
+        draft,
+        steps=steps,
+        enrolments={pupil.pseudonym: _enrolment_of(pupil) for pupil in here},
+        newcomers=_still_expected(draft.newcomers, [pupil for pupil in here if draft.is_admitted_for(pupil)]),
+        overtaken=tuple(dict.fromkeys([*draft.overtaken, *overtaken])),
+    )
+
+
+def _has_open_step(draft: YearDraft, pupil: Pupil) -> bool:
+    """Return whether a pupil has a step that is neither done nor made for another class."""
+    step = draft.steps.get(pupil.pseudonym)
+    if step is None or (draft.has_begun(pupil) and loose(step.class_name) == loose(pupil.class_name)):
+        return False
+    if step.exit_type and not draft.has_begun(pupil):
+        return True
+    return draft.enrolments.get(pupil.pseudonym) == _enrolment_of(pupil)
+
+
+def _is_overtaken(draft: YearDraft, pupil: Pupil, step_now: Step | None) -> bool:
+    """Return whether the pupil will not get, or has not got, what the stored step says."""
+    stored = draft.steps.get(pupil.pseudonym)
+    if stored is None or stored == step_now:
+        return False
+    return step_now is not None or loose(stored.class_name) != loose(pupil.class_name)
+
+
+def _still_expected(
+    newcomers: Iterable[ExpectedChild], admitted: Sequence[Pupil]
+) -> tuple[ExpectedChild, ...]:
+    """Return the newcomers who are not among the ``admitted`` pupils. A pupil stands for one child."""
+    unmatched, expected = list(admitted), list[ExpectedChild]()
+    for child in newcomers:
+        if pupil := next((pupil for pupil in unmatched if _is_enrolled_as(child, pupil)), None):
+            unmatched.remove(pupil)
+        else:
+            expected.append(child)
+    return tuple(expected)
+
+
+def _is_enrolled_as(child: ExpectedChild, pupil: Pupil) -> bool:
+    """Return whether a pupil is the child. A pupil who was added by hand has a number made from the class."""
+    if child.local_id and not pupil.local_id.startswith(f"{pupil.class_name}-"):
+        return child.local_id == pupil.local_id and is_named(pupil.name, child.name)
+    return loose(pupil.class_name) == loose(child.class_name) and is_named(pupil.name, child.name)
+
+
+def _enrolled_on(pupil: Pupil) -> str:
+    return pupil.enrolment.day if pupil.enrolment else ""
+
+
+def _enrolment_of(pupil: Pupil) -> bytes:
+    return pupil.enrolment.record if pupil.enrolment else b""
+
+
+def usual_step(steps: Iterable[Step]) -> Step:
+    """Return the step that most pupils of a class take."""
+    return Counter(steps).most_common(1)[0][0]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Progress:
+    """How many pupils of a step can be signed today, and how many wait for a later day."""
+
+    due: int
+    later: int
+    next_day: str
+    """The first of the later days (ISO); empty if nobody waits."""
+
+
+def progress_of(register: Register, draft: YearDraft, today: date) -> dict[str, Progress]:
+    """Return the numbers of due and of later changes for each step: ``leave``, ``move`` and ``enrol``."""
+    days: dict[str, list[str]] = {"leave": [], "move": []}
+    for pupil in register.pupils.values():
+        if step := draft.steps.get(pupil.pseudonym):
+            days["leave" if step.exit_type else "move"].append(draft.day_of(pupil, today))
+    days["enrol"] = [child.day or draft.first_day for child in draft.newcomers]
+    return {
+        name: Progress(due=len(all_days) - len(later), later=len(later), next_day=min(later, default=""))
+        for name, all_days in days.items()
+        for later in [[day for day in all_days if day > today.isoformat()]]
+    }
+
+
+def check_draft(draft: YearDraft) -> None:
+    """Raise `Usage` unless the days lie in the summer and autumn of the year, and each class has a level."""
+    faults = [draft.day_fault(draft.last_day, is_last=True), draft.day_fault(draft.first_day, is_last=False)]
+    if draft.last_day >= draft.first_day:
+        faults.append(Sentence("the last day of the leavers must be before the first day of the new year"))
+    for step in set(draft.steps.values()):
+        faults.append("" if step.exit_type else class_fault(step.class_name))
+        faults.append(step.day and draft.day_fault(step.day, is_last=bool(step.exit_type)))
+    if fault := next(filter(None, faults), ""):
+        raise Usage(fault)

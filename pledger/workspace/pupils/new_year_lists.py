@@ -1,0 +1,229 @@
+"""Puts a school's lists into the draft of the new school year: the new classes, and the leavers.
+
+A list is taken whole or not at all. Remarks name everything that the list leaves open.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from ledger.sentence import Sentence
+from pledger.drafts.names import is_named, loose, words_of
+from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.errors import CellProblem, ListRefused
+from pledger.workspace.model.pupil import Namesakes, Pupil, some_of
+from pledger.workspace.pupils.enrolment import class_in_row
+from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, class_fault, level_of
+from pledger.workspace.store.register import Register
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListedDraft:
+    """A draft with a list applied, and the remarks about the list."""
+
+    draft: YearDraft
+    remarks: Sequence[str]
+
+
+def with_leavers(draft: YearDraft, register: Register, rows: Sequence[Row]) -> ListedDraft:
+    """Return the draft in which the pupils of ``rows`` leave, each on the day and in the way of the row.
+
+    Raises `ListRefused` if a row is faulty, or its day is not in this summer or autumn.
+    """
+    _check_cells(rows)
+    listed, gone, problems = dict[bytes, Step](), list[str](), list[CellProblem]()
+    for row in rows:
+        pupil, day = register.pupils[row.cells[LOCAL_ID]], row.cells["date"]
+        step = Step(exit_type=row.cells["exit_type"], day="" if day == draft.last_day else day)
+        if pupil.left:
+            gone.append(pupil.name)
+        elif fault := draft.day_fault(day, is_last=True):
+            problems.append(row.problem("date", fault))
+        elif listed.setdefault(pupil.pseudonym, step) != step:
+            problems.append(
+                row.problem(LOCAL_ID, Sentence("is in this list twice: keep one row for each pupil"))
+            )
+    if problems:
+        raise ListRefused(problems)
+    here = [pupil for pupil in register.pupils.values() if pupil.is_here]
+    classes = {pupil.class_name for pupil in here if pupil.pseudonym in listed}
+    lacking = [
+        pupil.name
+        for pupil in here
+        if pupil.class_name in classes and pupil.pseudonym not in listed
+        if draft.steps.get(pupil.pseudonym, Step()).exit_type
+    ]
+    remarks = [Sentence("These pupils have left already: {names}", some_of(gone))] if gone else []
+    if lacking:
+        remarks.append(
+            Sentence("The list lacks these pupils, who leave in the draft: {names}", some_of(lacking))
+        )
+    return ListedDraft(draft=replace(draft, steps={**draft.steps, **listed}), remarks=remarks)
+
+
+def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -> ListedDraft:
+    """Return the draft in which listed pupils go into their listed classes, and other children are new.
+
+    A later list of a class replaces its newcomers. Raises `ListRefused` if a row is faulty or ambiguous.
+    """
+    _check_cells(rows)
+    here = [pupil for pupil in register.pupils.values() if pupil.is_here]
+    listed, newcomers, early = dict[bytes, Step](), list[ExpectedChild](), 0
+    for row, pupil in zip(rows, _RowMatcher(draft, here, rows).pupils(), strict=True):
+        class_name, day = _class_of(row), row.cells.get("date", "")
+        early += _is_early(draft, day)
+        day = "" if _is_early(draft, day) or day == draft.first_day else day
+        if pupil:
+            listed[pupil.pseudonym] = Step(class_name, day=day)
+        else:
+            local_id, entry_type = row.cells.get(LOCAL_ID, ""), row.cells.get("entry_type", "")
+            newcomers.append(ExpectedChild(row.cells["name"], class_name, local_id, entry_type, day))
+    classes = {loose(_class_of(row)) for row in rows}
+    steps = {**draft.steps, **listed}
+    is_whole_school = 2 * len(listed) > len(here)
+    expected = [
+        pupil.pseudonym
+        for pupil in here
+        if is_whole_school or loose(steps.get(pupil.pseudonym, Step(pupil.class_name)).class_name) in classes
+    ]
+    numbers = {child.local_id for child in newcomers if child.local_id}
+    earlier = [
+        child
+        for child in draft.newcomers
+        if loose(child.class_name) not in classes and child.local_id not in numbers
+    ]
+    changed = replace(
+        draft,
+        steps=steps,
+        newcomers=(*earlier, *newcomers),
+        unlisted=tuple(key for key in dict.fromkeys([*draft.unlisted, *expected]) if key not in listed),
+    )
+    return ListedDraft(draft=changed, remarks=_remarks(draft, changed, early))
+
+
+def _remarks(before: YearDraft, after: YearDraft, early: int) -> list[str]:
+    """Return what a class list has changed that a person may not expect. ``early`` counts unused days."""
+    names = {child.name for child in after.newcomers}
+    dropped = [child.name for child in before.newcomers if child.name not in names]
+    remarks = list[str]()
+    if dropped:
+        remarks.append(
+            Sentence("No longer expected, because this list lacks them: {names}", some_of(dropped))
+        )
+    if early:
+        remarks.append(
+            Sentence(
+                "Dates before August {year} are not used ({rows} in the list). These pupils begin on the "
+                "first day of the new year.",
+                after.year,
+                early,
+            )
+        )
+    return remarks
+
+
+def _check_cells(rows: Sequence[Row]) -> None:
+    if problems := [row.problem(name, text) for row in rows for name, text in row.faults.items()]:
+        raise ListRefused(problems)
+
+
+def _class_of(row: Row) -> str:
+    return class_in_row(row.cells)[0]
+
+
+def _is_early(draft: YearDraft, day: str) -> bool:
+    """Return whether a day is before the new year, as the day is on which a pupil first came to the
+    school."""
+    return "" < day < f"{draft.year}-08-01"
+
+
+class _RowMatcher:
+    """Finds the pupil for each row of a new class list. No pupil is matched to two rows."""
+
+    def __init__(self, draft: YearDraft, pupils: Sequence[Pupil], rows: Sequence[Row]) -> None:
+        self._draft, self._rows = draft, rows
+        self._by_number: Mapping[str, Pupil] = {pupil.local_id: pupil for pupil in pupils}
+        self._namesakes = Namesakes(pupils)
+        self._numbers = Counter(row.cells.get(LOCAL_ID, "") for row in rows)
+        self._alike = Counter(map(self._look_of, rows))
+        self._levels = dict[bytes, int]()
+        """The pupils whom a row has got by name, with the level in that row."""
+
+    def pupils(self) -> list[Pupil | None]:
+        """Return the pupil of each row, or None for a new child. Raises `ListRefused` if a row is in doubt.
+
+        Rows that agree with the draft choose first. Otherwise a beginner would take the place of a namesake
+        who moves up.
+        """
+        found, problems = dict[int, Pupil | None](), list[CellProblem]()
+        for place, row in sorted(enumerate(self._rows), key=lambda pair: not self._planned(pair[1])):
+            pupils = self._meant(row)
+            if fault := self._fault_of(row, pupils):
+                problems.append(row.problem("name", fault))
+                continue
+            found[place] = next((pupil for pupil in pupils if pupil.pseudonym not in self._levels), None)
+            if pupil := found[place]:
+                self._levels[pupil.pseudonym] = level_of(_class_of(row))
+        if problems:
+            raise ListRefused(problems)
+        return [found[place] for place in range(len(self._rows))]
+
+    @staticmethod
+    def _look_of(row: Row) -> tuple[tuple[str, ...], str]:
+        return words_of(row.cells.get("name", "")), loose(_class_of(row))
+
+    def _next_class(self, pupil: Pupil) -> str:
+        return self._draft.steps.get(pupil.pseudonym, Step(pupil.class_name)).class_name
+
+    def _called(self, row: Row) -> list[Pupil]:
+        """Return the pupils with a row's name whom no row names by number, and who can reach the row's class.
+
+        Nobody goes back, or skips two levels. With another number, only the planned level shows the pupil.
+        """
+        name, level = row.cells.get("name", ""), level_of(_class_of(row))
+        return [
+            pupil
+            for pupil in self._namesakes.called(name)
+            if is_named(pupil.name, name) and pupil.local_id not in self._numbers
+            if 0 <= level - level_of(pupil.class_name) <= 2
+            if LOCAL_ID not in row.cells or level == level_of(self._next_class(pupil))
+        ]
+
+    def _planned(self, row: Row) -> list[Pupil]:
+        class_name = loose(_class_of(row))
+        return [pupil for pupil in self._called(row) if loose(self._next_class(pupil)) == class_name]
+
+    def _meant(self, row: Row) -> list[Pupil]:
+        """Return the candidate pupils for a row, except pupils who are listed at another level."""
+        if pupil := self._by_number.get(row.cells.get(LOCAL_ID, "")):
+            return [pupil]
+        level, called = level_of(_class_of(row)), self._called(row)
+        free = [pupil for pupil in called if pupil.pseudonym not in self._levels]
+        return self._planned(row) or free or [one for one in called if self._levels[one.pseudonym] == level]
+
+    def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
+        """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
+        name, local_id, day = (row.cells.get(field, "") for field in ("name", LOCAL_ID, "date"))
+        if fault := class_fault(_class_of(row)):
+            return fault
+        if day and not _is_early(self._draft, day) and (fault := self._draft.day_fault(day, is_last=False)):
+            return fault
+        if local_id and self._numbers[local_id] > 1:
+            return Sentence("is in this list twice: keep one row for each pupil")
+        if local_id in self._by_number and name and not is_named(pupils[0].name, name):
+            return Sentence(
+                "{local_id} is {name} in the class register: another child needs another number",
+                local_id,
+                pupils[0].name,
+            )
+        if local_id in self._by_number:
+            return ""
+        if not name:
+            return Sentence("a new pupil needs a name")
+        is_open = any(pupil.pseudonym not in self._levels for pupil in pupils)
+        are_all_listed = len(pupils) == 1 or len(self._planned(row)) == self._alike[self._look_of(row)]
+        if pupils and not (is_open and are_all_listed):
+            return Sentence("{name} may be more than one child: add a column with the pupil numbers", name)
+        return ""

@@ -1,0 +1,125 @@
+"""Enrols children whose values are given exactly, by a program or on the command line.
+
+They are checked like the rows of a class list (`pledger.workspace.pupils.enrolment`). Where the reading of a
+list would tidy a value or ask a person, a newcomer has a problem.
+"""
+
+from __future__ import annotations
+
+import datetime
+import unicodedata
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Literal, TypeAlias
+
+from ledger.sentence import Sentence
+from pledger.drafts.cells import cell_fault, clean
+from pledger.drafts.facts import NO_TEXT, SOURCE
+from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.errors import CellProblem
+from pledger.workspace.pupils.enrolment import ChildState, Enrolment, ListedChild, ShownNotice, read_enrolment
+from pledger.workspace.sync.session import Session
+
+_ATTRIBUTES = {
+    LOCAL_ID: "pupil",
+    "name": "name",
+    "class": "class_name",
+    "class_level": "class_name",
+    "stage": "class_name",
+    "date": "since",
+    "entry_type": "how",
+}
+"""Each cell of a class list to the attribute of `Newcomer` from which the cell is filled."""
+_DOUBTS: Mapping[ChildState, str] = {
+    "namesake": "pupil.namesake",
+    "back": "pupil.returning",
+    "here": "pupil.other_class",
+}
+"""The code of the question that a child in each state can raise."""
+CHILD_DOUBTS = (_DOUBTS["namesake"], _DOUBTS["back"])
+"""The questions whose answer yes leads to an enrolment."""
+
+EntryType: TypeAlias = Literal["new", "transfer", "re_entry", "next_year", "other"]
+
+
+@dataclass(frozen=True, slots=True)
+class Newcomer:
+    """A child to enrol. ``since`` and ``how`` are signed, so they have no defaults.
+
+    Example::
+
+        Newcomer("p1", "Ada Byron", "10A", since=date(2026, 9, 1), how="transfer")
+    """
+
+    pupil: str
+    """The school's own id of the pupil. It stays in the workspace, like the name and the class."""
+    name: str = field(repr=False)
+    class_name: str
+    """The class with the number of its year, such as ``10A``. Only this number is recorded."""
+    since: datetime.date = field(kw_only=True)
+    """The first day in this class."""
+    how: EntryType = field(kw_only=True)
+    confirmed: Collection[str] = field(default=(), kw_only=True)
+    """Codes of the doubts that a person has answered with "it is right", such as ``pupil.namesake``."""
+
+
+def read_newcomers(
+    session: Session, newcomers: Sequence[Newcomer], notice: ShownNotice, source: str = SOURCE
+) -> Enrolment:
+    """Compare children with the class register; return the drafts for the new children, and all problems.
+
+    The first child is row 1, and a problem names an attribute of `Newcomer`. ``source`` stands in labels
+    where the name of a file would be.
+    """
+    given, problems = list[tuple[Newcomer, Row]](), list[CellProblem]()
+    for number, newcomer in enumerate(newcomers, start=1):
+        values = _values_of(newcomer)
+        row = Row(number, {name: str(value) for name, value in values.items()}, file=source, cell=str(number))
+        faults = [row.problem(name, fault) for name, value in values.items() if (fault := _fault_of(value))]
+        problems += faults
+        given += [] if faults else [(newcomer, row)]
+    enrolment = read_enrolment(
+        session, [row for _, row in given], notice, {row.address: True for _, row in given}
+    )
+    problems += enrolment.problems
+    for (newcomer, row), child in zip(given, enrolment.children, strict=True):
+        problems += _objections(newcomer, row, child)
+    named = (replace(problem, column=_ATTRIBUTES.get(problem.column, problem.column)) for problem in problems)
+    return replace(enrolment, problems=list(named))
+
+
+def _values_of(newcomer: Newcomer) -> dict[str, object]:
+    """Return the values of a child by the cells of a class list."""
+    since = newcomer.since
+    return {
+        LOCAL_ID: newcomer.pupil,
+        "name": newcomer.name,
+        "class": newcomer.class_name,
+        "date": since.isoformat() if isinstance(since, datetime.date) else since,
+        "entry_type": newcomer.how,
+    }
+
+
+def _fault_of(value: object) -> str:
+    """Return why a value cannot be stored unchanged in the class register, or ""."""
+    if not isinstance(value, str):
+        return Sentence(NO_TEXT, type(value).__name__)
+    if not value.strip():
+        return Sentence("must not be empty")
+    return cell_fault(value) or (_as_changed(value, clean(value)) if clean(value) != value else "")
+
+
+def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[CellProblem]:
+    """Yield the question about a child unless it is answered, and each value that would be changed."""
+    code = _DOUBTS.get(child.state)
+    if code and child.text and code not in newcomer.confirmed:
+        yield row.problem(LOCAL_ID, child.text, code)
+    for name, text in row.cells.items() if child.is_chosen else ():
+        if child.row.cells[name] != text:
+            yield row.problem(name, _as_changed(text, child.row.cells[name]))
+
+
+def _as_changed(given: str, text: str) -> str:
+    if given != text == unicodedata.normalize("NFC", given):  # the two look alike
+        return Sentence("has accents as separate characters: give it in the Unicode form NFC")
+    return Sentence("can be recorded only as {text}: give that value", repr(text))

@@ -1,0 +1,1 @@
+"""Checks, signs and corrects records."""

@@ -1,0 +1,315 @@
+"""Checks records before they are signed. Commands, the office and the API all call `make_plan` for this.
+
+This computer checks first (`pledger.workspace.recording.checks`). Then the node says of each record whether
+it is new, known, in conflict or refused. The node uses the same rules as for a real entry, but records
+nothing. For a known record the answer contains the signer and the hour.
+
+The node accepts a fact again that was withdrawn, moved or corrected. Therefore importing an old list could
+give an award to the wrong child again, and such a fact is a doubt. The node knows all withdrawn facts; the
+outbox knows the facts that this key has withdrawn, even without a network.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from operator import attrgetter
+
+from ledger.records.entry import RECORDS_MAX
+from ledger.records.record import Record
+from ledger.records.record_types import RecordSchema
+from ledger.sentence import Sentence
+from pledger.drafts.rows import UNIT_FIELD, Draft, LazyRecords
+from pledger.errors import CellProblem, ExistingRecord, ListRefused, Undone
+from pledger.news import News
+from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
+from pledger.protocol.signed_request import CheckVerdict, Word
+from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
+from pledger.workspace.recording.submit import Recording, record_drafts, rule_problem
+from pledger.workspace.store.history import live_in
+from pledger.workspace.store.register import NOBODY, PupilNames, changes_of
+from pledger.workspace.sync.session import Session
+
+ERASED = "record.erased"
+"""The rule that refuses records which a family had erased."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CheckedDrafts:
+    """Drafts and records of a list, with the node's verdict on each, all in the same order."""
+
+    drafts: Sequence[Draft]
+    records: Sequence[Record]
+    verdicts: Sequence[CheckVerdict]
+    record_schema: RecordSchema
+    own_key: bytes
+
+    @property
+    def counts(self) -> Counter[Word]:
+        """Number of records for each verdict."""
+        return Counter(map(attrgetter("word"), self.verdicts))
+
+    def pairs(self) -> Iterator[tuple[Draft, CheckVerdict]]:
+        """Yield each draft with the node's verdict."""
+        return zip(self.drafts, self.verdicts, strict=True)
+
+    def recorded(self) -> list[Record]:
+        """Return the records that are in the ledger already, each with the hash in the ledger."""
+        pairs = zip(self.records, self.verdicts, strict=True) if self.counts["recorded"] else ()
+        return [
+            record._replace(hash=verdict.existing)
+            for record, verdict in pairs
+            if verdict.word == "recorded" and verdict.existing
+        ]
+
+    def acceptable(self) -> tuple[Sequence[Draft], Sequence[Record]]:
+        """Return the drafts and records that the node would accept."""
+        places = [
+            place for place, verdict in enumerate(self.verdicts) if verdict.word in ("new", "withdrawn")
+        ]
+        records = list(self.records)
+        return [self.drafts[place] for place in places], [records[place] for place in places]
+
+    def findings(self) -> Iterator[tuple[Draft, CellProblem]]:
+        """Yield each draft that is in conflict, is refused or was withdrawn before, with the reason."""
+        for draft, verdict in self.pairs():
+            if verdict.word not in ("new", "recorded"):
+                yield draft, self.problem(draft, verdict)
+
+    def problem(self, draft: Draft, verdict: CheckVerdict) -> CellProblem:
+        """Return the node's verdict on a draft that is not new, as a problem."""
+        if verdict.word == "withdrawn":
+            problem = withdrawn_problem(draft, verdict.text or "")
+        else:
+            problem = rule_problem(draft, verdict.rule or "", verdict.text or "")
+        if verdict.existing is None:
+            return problem
+        is_own = verdict.signer == self.own_key
+        existing = ExistingRecord(
+            hash=verdict.existing, signer=verdict.signer, is_own=is_own, hour=verdict.hour
+        )
+        correction = (
+            tuple(corrected(draft, self.record_schema).items()) if verdict.word == "conflict" else None
+        )
+        return replace(problem, existing=existing, correction=correction)
+
+
+def corrected(draft: Draft, record_schema: RecordSchema) -> dict[str, str]:
+    """Return the fields of a draft that a correction may change (no key fields), as text by name."""
+    kind = record_schema.kinds[draft.kind]
+    return {
+        name: ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
+        for name, value in draft.fields.items()
+        if name in kind.fields and name not in (*kind.identity, UNIT_FIELD)
+    }
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListPlan:
+    """The records of a list that will be signed, and the problems of all other rows."""
+
+    drafts: Sequence[Draft]
+    records: Sequence[Record]
+    problems: tuple[CellProblem, ...]
+    """All problems, in the order of the rows."""
+    own: tuple[CellProblem, ...]
+    """The problems that were found without the node."""
+    doubts: tuple[CellProblem, ...]
+    """The doubts that were confirmed. Their records will be signed."""
+    skipped: tuple[CellProblem, ...]
+    """The records that are left out because a family had them erased, if they count as no problem."""
+    foreseen: CheckedDrafts | None
+    """The node's verdicts; None if the node was not asked, or did not answer."""
+    waiting: int = 0
+    """Number of records in the list that are waiting in the outbox already. Counted only if the node was not
+    asked."""
+
+    @property
+    def known(self) -> int:
+        """Number of records that are in the ledger already."""
+        return self.foreseen.counts["recorded"] if self.foreseen else 0
+
+    @property
+    def entries(self) -> int:
+        """Number of entries that the records need."""
+        return -(-len(self.drafts) // RECORDS_MAX)
+
+
+def make_plan(
+    session: Session,
+    drafts: Sequence[Draft],
+    problems: Sequence[CellProblem] = (),
+    *,
+    offline: bool,
+    dry_run: bool = False,
+    again: bool = False,
+    confirmed: Collection[str] = (),
+    skips_erased: bool = False,
+) -> ListPlan:
+    """Check drafts here and at the node; return the records that can be signed, and all problems.
+
+    ``problems`` are those of rows that gave no draft. ``confirmed`` are the codes of doubts that are answered
+    for all drafts. With ``again`` the drafts may restore withdrawn facts, or repeat waiting facts. With
+    ``skips_erased`` a fact that a family had erased is left out, and is no problem.
+
+    Without an answer from the node all records count as new, except for those that wait in the outbox
+    already. With ``dry_run`` the node is asked without sending the waiting entries first. Raises
+    `ListRefused` if the key has no rights.
+    """
+    confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
+    records: Sequence[Record] = LazyRecords(drafts, os.urandom)
+    foreseen = None
+    if drafts and not offline and (dry_run or send_first(session)):
+        foreseen = fetch_verdicts(session, drafts, records)
+    new_drafts, clashes, waiting = drafts, list[CellProblem](), 0
+    if foreseen:
+        new_drafts, records = foreseen.acceptable()
+    elif not again:
+        new_drafts, clashes = _not_waiting(session, drafts)
+        records, waiting = LazyRecords(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
+    at_node = list(foreseen.findings()) if foreseen else []
+    named = {draft.where for draft, problem in at_node if problem.code == FACT_WITHDRAWN}
+    here = [
+        *review_drafts(session, [*new_drafts, *(draft for draft, _ in at_node)]),
+        *(finding for finding in _withdrawn_here(session, new_drafts) if finding[0].where not in named),
+    ]
+    doubts = [problem for draft, problem in (*here, *at_node) if is_confirmed(problem.code, draft, confirmed)]
+    skipped = [problem for _, problem in at_node if skips_erased and problem.code == ERASED]
+    harmless = {*doubts, *skipped}
+    wrong = [problem for _, problem in (*here, *at_node) if problem not in harmless]
+    if rows := {problem.where for problem in wrong}:
+        kept = [pair for pair in zip(new_drafts, records, strict=True) if pair[0].where not in rows]
+        new_drafts, records = [draft for draft, _ in kept], [record for _, record in kept]
+    return ListPlan(
+        drafts=new_drafts,
+        records=records,
+        problems=_ordered([*problems, *clashes, *wrong]),
+        own=_ordered([*problems, *clashes, *(problem for _, problem in here if problem not in harmless)]),
+        doubts=_ordered(doubts),
+        skipped=tuple(skipped),
+        foreseen=foreseen,
+        waiting=waiting,
+    )
+
+
+def make_judged_plan(
+    session: Session,
+    drafts: Sequence[Draft],
+    problems: Sequence[CellProblem] = (),
+    *,
+    again: bool = False,
+    confirmed: Collection[str] = (),
+    skips_erased: bool = False,
+) -> ListPlan:
+    """Return the same as `make_plan`, but raise `Unreachable` unless the node has judged the drafts."""
+    plan = make_plan(
+        session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
+    )
+    if drafts and plan.foreseen is None:
+        raise Unreachable("the node has not said what is recorded already, so nothing was signed")
+    return plan
+
+
+def _ordered(problems: Iterable[CellProblem]) -> tuple[CellProblem, ...]:
+    """Return the problems without duplicates, in the order of the rows."""
+    return tuple(sorted(dict.fromkeys(problems), key=lambda problem: problem.row or 0))
+
+
+def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft], list[CellProblem]]:
+    """Return the drafts with no fact waiting in the outbox, and a problem for each conflicting draft."""
+    tags = session.outbox.tags
+    waiting = {fact: record for record in live_in(session.outbox.waiting()) if (fact := tags.fact_of(record))}
+    new_drafts, clashes = list[Draft](), list[CellProblem]()
+    for draft in drafts:
+        waiting_record = waiting.get(tags.fact(draft.pseudonym, draft.identity))
+        if waiting_record is None:
+            new_drafts.append(draft)
+        elif waiting_record.fields != draft.fields:
+            text = Sentence("is in the outbox with other content: correct it instead")
+            clashes.append(
+                replace(
+                    draft.problem("fact.waiting", text),
+                    existing=ExistingRecord(hash=waiting_record.hash),
+                    correction=tuple(corrected(draft, session.record_schema).items()),
+                )
+            )
+    return new_drafts, clashes
+
+
+def _withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[tuple[Draft, CellProblem]]:
+    """Return a doubt for each draft that repeats a record that this key withdrew and has not restored."""
+    tags = session.outbox.tags
+    facts = {tags.fact(draft.pseudonym, draft.identity): draft for draft in drafts if draft.identity}
+    withdrawn = session.outbox.which_taken_back(facts.keys())
+    if not withdrawn:
+        return []
+    history = session.history()
+    records = history.of_pupils({facts[fact].pseudonym for fact in withdrawn})
+    live = {tags.fact_of(held.record) for held in records if history.is_live(held.record)}
+    reason = Sentence("signed here")
+    return [(facts[fact], withdrawn_problem(facts[fact], reason)) for fact in sorted(withdrawn - live)]
+
+
+def record_plan(session: Session, plan: ListPlan, *, named: PupilNames = NOBODY, offline: bool) -> Recording:
+    """Sign and send the new records of a plan, and return what happened to them.
+
+    Records in the ledger update the class register too, even if somebody else has signed them.
+    """
+    recorded = plan.foreseen.recorded() if plan.foreseen else []
+    settled = changes_of(recorded, session.register, named)
+    recording = record_drafts(
+        session, plan.drafts, plan.records, named=named, settled=settled, offline=offline
+    )
+    return replace(recording, not_signed=plan.known)
+
+
+def refuse_plan(plan: ListPlan) -> Recording:
+    """Return the result for a list that has problems. None of the rows is recorded."""
+    return Recording(refusals=plan.problems, not_signed=plan.known)
+
+
+def fetch_verdicts(
+    session: Session, drafts: Sequence[Draft], records: Sequence[Record]
+) -> CheckedDrafts | None:
+    """Ask the node whether each record is new, known, in conflict or refused; None without an answer.
+
+    The user is told why the node cannot be asked. Raises `ListRefused` if the key has no rights, because the
+    node would refuse the list too.
+    """
+    try:
+        verdicts = session.check(records)
+    except (Unreachable, Undone, ProblemAnswer) as error:
+        if isinstance(error, ProblemAnswer) and is_refusal(error.problem.status):
+            whole = CellProblem(file=drafts[0].file, text=error.problem.detail, code=error.problem.code)
+            raise ListRefused([whole]) from None
+        session.screen.tell(News(code="node.not_asked", detail=str(error)))
+        return None
+    return CheckedDrafts(
+        drafts=drafts,
+        records=records,
+        verdicts=verdicts,
+        record_schema=session.record_schema,
+        own_key=session.signer.public_key,
+    )
+
+
+def send_first(session: Session) -> bool:
+    """Send the outbox's waiting entries before a new list is checked; return False and tell the user if
+    sending stopped.
+
+    The node needs them for correct verdicts on new records.
+    """
+    try:
+        if not session.outbox.waiting():
+            session.check_alone()
+            return True
+        delivery = session.send()
+    except Undone as error:
+        session.screen.tell(News(code="node.not_asked", detail=str(error)))
+        return False
+    session.screen.tell(*delivery.news())
+    if delivery.stopped is not None:
+        session.screen.tell(News(code="node.not_asked", detail=str(delivery.stopped)))
+    return delivery.stopped is None

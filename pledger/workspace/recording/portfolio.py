@@ -1,0 +1,119 @@
+"""Reads a pupil's whole portfolio at the node, and describes records by the school's own ids.
+
+The outbox has only the entries of this key and of colleagues. The node also has the results that
+examination offices and clubs have added. The node shows the family who has read them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Literal, TypeAlias
+
+from ledger.codec import Hash, MapForm, typed
+from ledger.errors import VerificationError
+from ledger.records.record import Record, parse_record
+from pledger.protocol.signed_request import ask_staff
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import Register
+from pledger.workspace.sync.session import Session
+
+RecordState: TypeAlias = Literal["waiting", "accepted", "certified"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SignedRecord:
+    """A fact about a pupil, as a member of staff has signed it.
+
+    Example::
+
+        for record in school.portfolio("p1"):
+            print(record.period, record.kind, record.fields)
+    """
+
+    id: str
+    """The record's hash, as 64 hex digits. `Workspace.correct` and `Workspace.withdraw` take it."""
+    entry: str
+    """Id of the entry that contains the record, as 64 hex digits. An entry has up to 4,096 records."""
+    pupil: str
+    """The school's own id of the pupil; "" if the class register lacks the pupil."""
+    kind: str
+    period: str
+    """The school year, such as ``2026/2027``."""
+    fields: Mapping[str, Any]
+    """Texts and whole numbers; a day is an ISO text. A withdrawal has only ``reason_code``."""
+    state: RecordState
+    """"waiting": signed, but not sent yet. "accepted": in the agency's log. "certified": this workspace also
+    holds a receipt that other agencies have cosigned."""
+    signed_by: str
+    """The staff key that signed the record, as 64 hex digits."""
+    issuer: str | None
+    """Code of the examination office or club that added the record; None for the school's own records."""
+
+
+class _PortfolioAnswer(MapForm, frozen=True):
+    records: list[tuple[bytes, bytes, Hash, Hash]]
+    """Owner part, shown part, id of the entry, and key of the entry's author."""
+
+
+def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
+    """Return the live records of a pupil that this key may read, by school year and hour of receipt.
+
+    A child who was enrolled twice gets the records under both pseudonyms. Raises `Unreachable` without the
+    node, and `ProblemAnswer` if the key has no rights at the pupil's school.
+    """
+    duplicates = (other for other in session.register.pupils.values() if other.alias_of == pupil.local_id)
+    pseudonyms = [line.pseudonym for line in (pupil, *duplicates)]
+    certified = {
+        held.entry_id for held in session.outbox.index.records(pseudonyms) if held.state == "certified"
+    }
+    records = list[SignedRecord]()
+    for pseudonym in pseudonyms:
+        value = session.ask(partial(ask_staff, "portfolio", {"pseudonym": pseudonym}))
+        for owner_part, shown_part, entry_id, author in typed(_PortfolioAnswer, value, "portfolio").records:
+            record = parse_record(owner_part, shown_part)
+            if record.pseudonym != pseudonym:
+                raise VerificationError("the node answered with a different record from the requested record")
+            state: RecordState = "certified" if entry_id in certified else "accepted"
+            records.append(_described(record, pupil.local_id, entry_id.hex(), author.hex(), state))
+    return sorted(records, key=lambda record: record.period)
+
+
+def waiting_records(session: Session, pupil: Pupil) -> list[SignedRecord]:
+    """Return a pupil's records that are signed here and not sent yet, also corrections and withdrawals."""
+    entries = session.outbox.waiting()
+    records = (
+        record for stored in entries for record in stored.records if record.pseudonym == pupil.pseudonym
+    )
+    return list(signed_records(session.register, entries, records))
+
+
+def signed_records(
+    register: Register, entries: Sequence[OutboxEntry], records: Iterable[Record]
+) -> Iterator[SignedRecord]:
+    """Yield those of ``records`` that stand in ``entries``, in their order. No entry may be refused."""
+    local_ids = {pseudonym: local_id for local_id, pseudonym in register.pseudonyms().items()}
+    places = dict[bytes, tuple[str, str, RecordState]]()
+    for stored in entries:
+        state: RecordState = "waiting" if stored.state == "waiting" else "accepted"
+        place = stored.entry_id.hex(), stored.submission.entry.header.author.hex(), state
+        places |= {record.hash: place for record in stored.records}
+    for record in records:
+        if record.hash in places:
+            yield _described(record, local_ids.get(record.pseudonym, ""), *places[record.hash])
+
+
+def _described(record: Record, local_id: str, entry: str, author: str, state: RecordState) -> SignedRecord:
+    return SignedRecord(
+        id=record.hash.hex(),
+        entry=entry,
+        pupil=local_id,
+        kind=record.kind,
+        period=record.period,
+        fields=dict(record.fields),
+        state=state,
+        signed_by=author,
+        issuer=record.issuer,
+    )

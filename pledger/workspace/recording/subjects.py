@@ -1,0 +1,69 @@
+"""Changes a school's lists of subjects and own marks, for the office and for ``pledger subjects``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ledger.records.line import line_key, line_problem
+from pledger.drafts.cells import clean
+from pledger.drafts.wording import NameFinder, review_line
+from pledger.errors import Usage
+from pledger.workspace.store.subjects import ListName, decide, read_decisions, read_lists
+from pledger.workspace.sync.session import Session
+
+
+def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None:
+    """Add a subject to the school's list. Raises `Usage` for an unfit text, or if the subject is listed.
+
+    With ``is_apart`` a second name of a listed subject is accepted as a subject of its own: a school may
+    teach both Religious Education and Religious Studies.
+    """
+    text = _checked(session, "subject_title", typed)
+    listed = read_lists(session.store).subject(text)
+    if listed and not (is_apart and line_key(listed) != line_key(text)):
+        raise Usage("the list has this subject already, as «{name}»", listed)
+    decide(session.store, "subject_title", [text], "apart" if listed else "listed", _now_ms(session))
+
+
+def add_marks(session: Session, typed: Sequence[str]) -> None:
+    """Add marks to the school's own scale, in their order. Raises `Usage` for an unfit text, and adds
+    none."""
+    texts, lists = [_checked(session, "value", text) for text in typed], read_lists(session.store)
+    decide(
+        session.store,
+        "value",
+        [text for text in texts if not lists.own_mark(text)],
+        "listed",
+        _now_ms(session),
+    )
+
+
+def remove_from_list(session: Session, name: ListName, typed: str) -> None:
+    """Remove a subject or a mark from the school's list; raise `Usage` if not listed. Signed marks stay.
+
+    A second name that a colleague has added is removed too, or it would take the place of the first.
+    """
+    lists, text = read_lists(session.store), clean(typed)
+    if text not in (lists.marks if name == "value" else lists.subjects):
+        raise Usage("«{text}» is not in the list", text)
+    spelled = lists.own_mark if name == "value" else lists.subject
+    names = [
+        other
+        for listed_in, other in read_decisions(session.store)
+        if listed_in == name and spelled(other) == text
+    ]
+    decide(session.store, name, names, "removed", _now_ms(session))
+
+
+def _checked(session: Session, name: ListName, typed: str) -> str:
+    """Return a typed text; raise `Usage` unless a mark can have the text in the field ``name``."""
+    text, part = clean(typed), session.record_schema.kinds["subject_result"].schema["properties"][name]
+    pupils = NameFinder(pupil.name for pupil in session.register.pupils.values())
+    refusals = (finding.message for finding in review_line(text, pupils) if finding.is_refusal)
+    if why := line_problem(text, part["maxLength"]) or next(refusals, ""):
+        raise Usage("«{text}»: {why}", text, why)
+    return text
+
+
+def _now_ms(session: Session) -> int:
+    return int(session.now().timestamp() * 1000)

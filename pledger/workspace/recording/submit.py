@@ -1,0 +1,179 @@
+"""Signs, stores and sends records, and returns the outcomes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from ledger.errors import LedgerError
+from ledger.records.record import Record
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row
+from pledger.errors import CellProblem, ExistingRecord, ListRefused
+from pledger.i18n import say
+from pledger.protocol.messages import ReportedViolation
+from pledger.workspace.model.pupil import Change
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.store.register import NOBODY, PupilNames
+from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+from pledger.workspace.sync.session import Session
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recording:
+    """The result of signing and sending some records."""
+
+    outcomes: Sequence[Outcome] = ()
+    """The entries that the node has answered."""
+    unsent: Sequence[OutboxEntry] = ()
+    """The entries that wait in the outbox."""
+    refusals: Sequence[CellProblem] = ()
+    stopped: LedgerError | None = None
+    """The error that keeps entries waiting; None if nothing was to be sent."""
+    not_signed: int = 0
+    """Number of records that were not signed, because the ledger has them already."""
+    pupils_left: int = 0
+    """Number of pupils who have left the school by these records."""
+
+    @property
+    def entries(self) -> list[OutboxEntry]:
+        """The entries as they are in the outbox now: accepted, refused or waiting."""
+        return [*(outcome.stored for outcome in self.outcomes if outcome.stored), *self.unsent]
+
+    @property
+    def recorded(self) -> int:
+        """Number of records that the node has accepted."""
+        return sum(len(stored.records) for stored in self.entries if stored.state == "accepted")
+
+    @property
+    def known(self) -> int:
+        """Number of records that were in the ledger already."""
+        return self.not_signed + sum(map(_count_known, self.outcomes))
+
+    @property
+    def waiting(self) -> int:
+        """Number of records that wait in the outbox."""
+        return sum(len(stored.records) for stored in self.unsent)
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether a record was refused, so that a person must correct something."""
+        return bool(self.refusals)
+
+    @property
+    def errors(self) -> tuple[LedgerError, ...]:
+        """The refusal and the error that stopped the sending, as far as there are any."""
+        return tuple(filter(None, [ListRefused(self.refusals) if self.refusals else None, self.stopped]))
+
+
+def typed_draft(
+    writer: WriterContext, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str
+) -> Draft:
+    """Return the draft of a record that was typed by hand; raise `ListRefused` with all errors.
+
+    ``typed`` stands in error messages where a file name would be.
+    """
+    all_cells = {LOCAL_ID: local_id, **{name: text for name, text in cells.items() if text}}
+    draft = draft_row(
+        Row(number=0, cells=all_cells, file=typed), writer.record_schema.kinds[kind_name], writer
+    )
+    if not isinstance(draft, Draft):
+        raise ListRefused(draft)
+    return draft
+
+
+def record_drafts(
+    session: Session,
+    drafts: Sequence[Draft],
+    records: Sequence[Record] | None = None,
+    *,
+    named: PupilNames = NOBODY,
+    settled: Sequence[Change] = (),
+    offline: bool,
+) -> Recording:
+    """Sign and store records, send them unless ``offline``, and return the result.
+
+    ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
+    classes that records do not contain. ``settled`` are changes from records in the ledger that the class
+    register does not have yet.
+    """
+    if drafts and not offline:
+        session.check_alone()
+    pupils_before = session.register.pupils
+    session.settle(settled)
+    entries = session.sign(drafts, records)
+    session.store_entries(entries, named)
+    recording = deliver(session, entries, drafts, offline=offline)
+    left_count = sum(
+        bool(pupil.left) and not old.left
+        for local_id, pupil in session.register.pupils.items()
+        if (old := pupils_before.get(local_id, pupil)) is not pupil
+    )
+    return replace(recording, pupils_left=left_count)
+
+
+def deliver(
+    session: Session, entries: Sequence[OutboxEntry], drafts: Sequence[Draft] = (), *, offline: bool
+) -> Recording:
+    """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
+    ``entries``."""
+    delivery = None if offline or not entries else session.send()
+    if delivery is not None:
+        session.screen.tell(*delivery.news(besides=entries))
+    return recording_of(entries, delivery, drafts)
+
+
+def recording_of(
+    entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
+) -> Recording:
+    """Return which ``entries`` were recorded, were refused, or wait.
+
+    ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
+    """
+    delivery = delivery or Delivery(outcomes=())
+    outcomes = delivery.of(entry.entry_id for entry in entries)
+    sent_ids = {outcome.signed.entry_id for outcome in outcomes}
+    unsent = [entry for entry in entries if entry.entry_id not in sent_ids]
+    by_label = {draft.label: draft for draft in drafts}
+    refusals = sorted(
+        (refusal for outcome in outcomes for refusal in _refusals(outcome, by_label)),
+        key=lambda refusal: refusal.row or 0,
+    )
+    return Recording(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+
+
+def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:
+    """Return the node's reasons against an entry, with row and column if the reason is about a record."""
+    problem, stored = outcome.problem, outcome.stored or outcome.signed
+    if problem is None:
+        return []
+    violations = problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),)
+    return [
+        _violation_problem(violation, stored, drafts)
+        for violation in violations
+        if not is_repetition(violation)
+    ]
+
+
+def _count_known(outcome: Outcome) -> int:
+    """Return the number of records that are in the ledger already, including those in refused entries."""
+    repeated = sum(map(is_repetition, outcome.problem.violations)) if outcome.problem else 0
+    return len(outcome.known) + repeated
+
+
+def _violation_problem(
+    violation: ReportedViolation, stored: OutboxEntry, drafts: Mapping[str, Draft]
+) -> CellProblem:
+    """Return a reason against an entry as a problem, with row and column if the draft is known."""
+    label = stored.label_of(violation.record) if violation.record else ""
+    if label in drafts:
+        problem = rule_problem(drafts[label], violation.code, violation.detail)
+    else:
+        file = label or say("entry {entry}", stored.entry_id.hex()[:16])
+        problem = CellProblem(file=file, text=violation.detail, code=violation.code)
+    return replace(problem, existing=ExistingRecord(hash=violation.existing) if violation.existing else None)
+
+
+def rule_problem(draft: Draft, rule: str, detail: str) -> CellProblem:
+    """Return the node's reason against a draft. A ``detail`` about a field begins with the field's name."""
+    named = (name for name in draft.fields if detail.startswith((f"{name}:", f"{name} ")))
+    return draft.problem(rule, detail, next(named, ""))

@@ -1,0 +1,61 @@
+"""Checks records that a person has typed for several pupils at once, and signs them in one entry."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ledger.records.record import Record
+from pledger.drafts.rows import Draft
+from pledger.errors import CellProblem, ListRefused
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.recording.checks import DOUBTS
+from pledger.workspace.recording.plan import make_plan
+from pledger.workspace.recording.submit import Recording, deliver, typed_draft
+from pledger.workspace.sync.delivery import sign_records
+from pledger.workspace.sync.session import Session
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TypedList:
+    """The verdicts on typed records. Problems and doubts have their pupil."""
+
+    new: Sequence[tuple[Pupil, Record]]
+    known: Sequence[Pupil]
+    """Pupils for whom the same record is in the ledger already."""
+    problems: Sequence[tuple[Pupil, CellProblem]]
+    doubts: Sequence[tuple[Pupil, CellProblem]]
+    is_checked: bool
+    """Whether the node has judged the records."""
+
+
+def check_typed(
+    session: Session, kind: str, typed: Sequence[tuple[Pupil, Mapping[str, str]]], title: str
+) -> TypedList:
+    """Check the typed fields of a record for each pupil, here and at the node. Nothing is signed."""
+    pupils = {pupil.pseudonym: pupil for pupil, _ in typed}
+    by_row = dict(enumerate(pupils.values(), start=1))
+    drafts, problems = list[Draft](), list[tuple[Pupil, CellProblem]]()
+    writer = session.writer()
+    for row, (pupil, cells) in enumerate(typed, start=1):
+        try:
+            drafts.append(typed_draft(writer, kind, pupil.local_id, cells, title)._replace(row=row))
+        except ListRefused as error:
+            problems += [(pupil, problem) for problem in error.problems]
+    plan = make_plan(session, drafts, offline=False, again=True, confirmed=DOUBTS)
+    known = plan.foreseen.recorded() if plan.foreseen else []
+    return TypedList(
+        new=[(pupils[record.pseudonym], record) for record in plan.records],
+        known=[pupils[record.pseudonym] for record in known],
+        problems=[*problems, *((by_row[problem.row or 1], problem) for problem in plan.problems)],
+        doubts=[(by_row[doubt.row or 1], doubt) for doubt in plan.doubts],
+        is_checked=plan.foreseen is not None or not drafts,
+    )
+
+
+def record_typed(session: Session, records: Sequence[Record], title: str) -> Recording:
+    """Sign and send new records and corrections of values together, so that all are recorded or none."""
+    session.check_alone()
+    entries = sign_records(records, [title] * len(records), session.author())
+    session.store_entries(entries)
+    return deliver(session, entries, offline=False)

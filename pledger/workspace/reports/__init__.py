@@ -1,0 +1,1 @@
+"""Reads the workspace for pages and files."""

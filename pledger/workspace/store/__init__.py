@@ -1,0 +1,1 @@
+"""The folder and its encrypted database. Nothing here asks a node."""

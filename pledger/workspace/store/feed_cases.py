@@ -1,0 +1,154 @@
+"""Stores the rows that a feed has left to a person, and the decisions of people about them.
+
+A feed sends the lists to colleagues in their sealed files, and gets the decisions back in the same way.
+Nothing of this goes to a node. Each run replaces the list of the run's source, so a case ends by itself when
+the journal or the class register is mended.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, TypeAlias
+
+from ledger import codec
+from ledger.codec import Natural
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
+
+CaseReason: TypeAlias = Literal["held", "conflict", "missing", "withdrawn", "doubt", "pupil", "unclear"]
+"""Why a feed has not signed a row.
+
+- held: it would correct a record of the feed, in a run that would correct too many
+- conflict: it differs from a record that somebody else has signed
+- missing: the feed has signed the row, and the source does not have it any more
+- withdrawn: somebody has withdrawn this fact from the pupil
+- doubt: the office would ask before signing, such as about a title
+- pupil: the class register lacks the pupil, or has another name
+- unclear: the row gives no valid record
+"""
+Decision: TypeAlias = Literal["open", "follow", "leave"]
+"""``follow``: the ledger is to say what the source says. ``leave``: the ledger stays as it is."""
+CaseDecisions: TypeAlias = dict[str, Decision]
+"""Decisions by `FeedCase.name`."""
+
+_DIGEST_BYTES = 16
+
+
+def row_digest(pseudonym: bytes, kind: str, fields: Mapping[str, Any]) -> bytes:
+    """Return a digest that is equal for a row and a record with the same pupil and values."""
+    return _digest([pseudonym, kind, sorted(fields.items())])
+
+
+def _digest(value: object) -> bytes:
+    return hashlib.sha256(codec.dump(value)).digest()[:_DIGEST_BYTES]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FeedCase:
+    """A row of a source, or a record without a row, about which a person decides."""
+
+    reason: CaseReason
+    pseudonym: bytes = b""
+    kind: str = ""
+    fields: Mapping[str, str | int] = field(default_factory=dict)
+    """The values of the row, if they would make a valid record."""
+    record: bytes = b""
+    """Hash of the record that is missing in the source, or that the row differs from."""
+    written: str = ""
+    """What the source has in place of a known pupil or a valid value."""
+    texts: tuple[str, ...] = ()
+    """What is wrong, as `ledger.sentence.pack` stores it."""
+    since_ms: Natural = 0
+    """Time of the run that first had this case. A row that goes missing again is a new case."""
+    decision: Decision = "open"
+
+    @property
+    def row(self) -> bytes:
+        """The `row_digest` of the case's row."""
+        return row_digest(self.pseudonym, self.kind, self.fields)
+
+    @property
+    def key(self) -> bytes:
+        """A digest that is equal for the same case in every run."""
+        return _digest([self.reason, self.row, self.record, self.written, self.texts])
+
+    @property
+    def name(self) -> str:
+        """The name in forms and decisions.
+
+        The name covers the content, so a decision applies only as shown.
+        """
+        return _digest([self.key, self.since_ms]).hex()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FeedList:
+    """The cases of a feed's source, and the times of the last runs."""
+
+    read_ms: Natural = 0
+    """Time of the last run that could read the source (milliseconds since 1970)."""
+    tried_ms: Natural = 0
+    """Time of the last run. It is later than ``read_ms`` while the source is empty or unreadable."""
+    cases: tuple[FeedCase, ...] = ()
+
+    def decided(self, decisions: CaseDecisions) -> FeedList:
+        """Return the list with decisions about its open cases. The first decision about a case stands."""
+        cases = (
+            replace(case, decision=decisions.get(case.name, "open")) if case.decision == "open" else case
+            for case in self.cases
+        )
+        return replace(self, cases=tuple(cases))
+
+
+FeedLists: TypeAlias = dict[str, FeedList]
+"""The lists of a feed, by the name of the source."""
+OWN_LISTS: SealedValue[FeedLists] = SealedValue("own_feed_lists", FeedLists)
+"""The lists of this workspace, if it is a feed's."""
+_RECEIVED: SealedValue[dict[bytes, FeedLists]] = SealedValue("feed_lists", dict[bytes, FeedLists])
+
+
+def received_lists(store: SealedStore) -> dict[bytes, FeedLists]:
+    """Return the lists that feeds have sent, by the feed's key, with the decisions that were made here."""
+    return dict(_RECEIVED.read(store))
+
+
+def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
+    """Return the decisions about the current cases of the feed with the key ``feed``."""
+    cases = (case for listed in received_lists(store).get(feed, {}).values() for case in listed.cases)
+    return {case.name: case.decision for case in cases if case.decision != "open"}
+
+
+def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int) -> None:
+    """Store a feed's newest lists in place of the earlier lists. Decisions about lasting cases stay.
+
+    A time in the future counts as now. Otherwise it would silence the warning about a source that has
+    stopped.
+    """
+    lists = {
+        source: replace(listed, read_ms=min(listed.read_ms, now_ms), tried_ms=min(listed.tried_ms, now_ms))
+        for source, listed in lists.items()
+    }
+    decisions = decisions_for(store, feed)
+    _RECEIVED.write(store, received_lists(store) | {feed: _decided(lists, decisions)})
+
+
+def keep_lists_of(store: SealedStore, feeds: set[bytes]) -> None:
+    """Delete the lists of all feeds whose keys are not in ``feeds``."""
+    received = received_lists(store)
+    if received.keys() - feeds:
+        _RECEIVED.write(store, {feed: lists for feed, lists in received.items() if feed in feeds})
+
+
+def note_case_decisions(store: SealedStore, decisions: CaseDecisions) -> None:
+    """Store decisions in the own lists and in the received lists. Unknown names are skipped."""
+    if not decisions:
+        return
+    if own := OWN_LISTS.read(store):
+        OWN_LISTS.write(store, _decided(own, decisions))
+    if received := received_lists(store):
+        _RECEIVED.write(store, {feed: _decided(lists, decisions) for feed, lists in received.items()})
+
+
+def _decided(lists: FeedLists, decisions: CaseDecisions) -> FeedLists:
+    return {source: listed.decided(decisions) for source, listed in lists.items()}

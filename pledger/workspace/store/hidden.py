@@ -1,0 +1,88 @@
+"""Stores which copies of records are hidden on this computer and why, and the proofs of erasures.
+
+A hidden record stays in the entry, but the outbox omits it for pages, commands and colleagues.
+`pledger.workspace.sync.erasures` decides which records are hidden, shown again and destroyed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Literal, TypeAlias
+
+from ledger.records.erasure import ErasureProof, SlipEvent
+from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+
+Verdict: TypeAlias = Literal["unchecked", "unproven", "kept", "proven", "expired"]
+"""What this computer has found out about a record that the node calls destroyed.
+
+- unchecked: the node was not asked for a proof yet
+- unproven: there is no proof, so a person has to decide
+- kept: there is no proof, and a person has decided that the record is shown again
+- proven: signed requests justify the destruction
+- expired: the record's last day is over
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Reported:
+    """A copy of a record that the node calls destroyed. Days count from 1970."""
+
+    pseudonym: bytes
+    kind: str
+    entry_id: bytes
+    entry_records: int
+    """Number of records that the entry has here."""
+    earlier: tuple[bytes, ...]
+    """Hashes of the record's earlier versions. They are hidden too, or they would count as live again."""
+    verdict: Verdict
+    hidden_day: int
+    judged_day: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HiddenRecords:
+    """The records that are hidden at present, by hash."""
+
+    requested: frozenset[bytes] = frozenset()
+    """Records that a parent has asked to erase, and that the node still has."""
+    reported: Mapping[bytes, Reported] = field(default_factory=dict)
+
+    def hashes(self) -> set[bytes]:
+        """Return the hashes of all records that nobody may be shown."""
+        hidden = set(self.requested)
+        for name, reported in self.reported.items():
+            if reported.verdict != "kept":
+                hidden.update((name, *reported.earlier))
+        return hidden
+
+    def by_request(self) -> set[bytes]:
+        """Return the hashes of the records that are hidden because of a signed request."""
+        proven = {name for name, reported in self.reported.items() if reported.verdict == "proven"}
+        return proven | self.requested
+
+
+HIDDEN = SealedValue("hidden_records", HiddenRecords)
+SETTLED = SealedTable("settled_records", bytes, bool)
+"""Hash of a record that the node calls destroyed and that is not here, to whether it was destroyed here.
+Otherwise a colleague's entry came without the record."""
+SHOWN_AGAIN = SealedTable("shown_again", bytes, int)
+"""Record hash to the time (milliseconds since 1970) at which the node last showed the hidden record again."""
+PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...])
+"""Pseudonym to the proofs that the node gave, valid or not. They stay after the copies are destroyed."""
+SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...])
+"""Pseudonym to the further slips, ends of slips and undoing forms that staff signed here or at colleagues."""
+
+
+def note_slip_events(store: SealedStore, events: Iterable[SlipEvent]) -> None:
+    """Store the events that are new, durable on return."""
+    known, changed = SLIP_EVENTS.read(store), dict[bytes, tuple[SlipEvent, ...]]()
+    for event in events:
+        if event not in (before := known.get(event.pseudonym, ())):
+            known[event.pseudonym] = changed[event.pseudonym] = (*before, event)
+    SLIP_EVENTS.put(store, changed)
+
+
+def all_slip_events(store: SealedStore) -> tuple[SlipEvent, ...]:
+    """Return the events of all pupils' slips, sorted."""
+    return tuple(sorted(event for events in SLIP_EVENTS.read(store).values() for event in events))

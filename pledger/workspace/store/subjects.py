@@ -1,0 +1,136 @@
+"""Keeps a school's list of subjects, and the marks of the school's own scale. No node knows the lists.
+
+A subject has a single spelling: if the list has "Maths", a mark in "Mathematics" is refused. A subject that
+is not in the list under any name joins the list when its first mark is signed. A mark of the scale ``own``
+must be in the list before signing.
+
+Colleagues exchange their lists, and the newest decision about a text counts. If two colleagues have added the
+same subject under two names, the earlier name stays.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import cache, lru_cache
+from typing import Any, Literal, TypeAlias
+
+from ledger.codec import Natural
+from ledger.records.line import line_key, line_problem
+from ledger.records.record_types import OWN_SCALE
+from ledger.sentence import Sentence
+from pledger.drafts.curricula import curricula
+from pledger.drafts.values import listed_mark
+from pledger.drafts.wording import Finding
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
+
+ListName: TypeAlias = Literal["subject_title", "value"]
+"""A list is named after the field of a mark that takes its texts."""
+State: TypeAlias = Literal["listed", "apart", "removed"]
+"""``apart``: listed, and a person has said that the subject is not another name of a listed subject."""
+Decisions: TypeAlias = dict[tuple[ListName, str], tuple[Natural, State]]
+"""The newest decision about each text of a list, with its time (milliseconds since 1970)."""
+_DECISIONS: SealedValue[Decisions] = SealedValue("school_lists", Decisions)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SchoolLists:
+    """A school's subjects and own marks, in the order in which they were added."""
+
+    subjects: tuple[str, ...] = ()
+    marks: tuple[str, ...] = ()
+
+    def subject(self, text: str) -> str:
+        """Return the listed subject that a text names, also by another of its names; "" if there is none."""
+        for key_of in (line_key, _subject_key):
+            if listed := next((name for name in self.subjects if key_of(name) == key_of(text)), ""):
+                return listed
+        return ""
+
+    def own_mark(self, text: str) -> str:
+        """Return the listed mark that a text is, in any letter case; "" if there is none."""
+        return listed_mark(text, self.marks)
+
+    def with_subject(self, text: str) -> SchoolLists:
+        """Return the lists with a further subject, unless the subject is listed under some name."""
+        return self if self.subject(text) else replace(self, subjects=(*self.subjects, text))
+
+    def findings(self, fields: Mapping[str, Any]) -> Iterator[Finding]:
+        """Yield the conflicts between a record's fields and the lists. Only marks can conflict."""
+        subject = fields.get("subject_title", "")
+        if subject and (listed := self.subject(subject)) not in ("", subject):
+            message = Sentence("the school calls this subject «{name}»: write it the same way", listed)
+            yield Finding(code="subject.spelling", field="subject_title", text=subject, message=message)
+        if fields.get("scale") == OWN_SCALE and fields["value"] not in self.marks:
+            message = Sentence(
+                "not one of the school's own marks ({marks}): correct it, or add it in the settings, under "
+                "Subjects and own marks (pledger subjects)",
+                ", ".join(self.marks) or "–",
+            )
+            yield Finding(code="mark.unlisted", field="value", text=fields["value"], message=message)
+
+
+def read_lists(store: SealedStore) -> SchoolLists:
+    """Return the school's lists."""
+    lists = SchoolLists()
+    for (name, text), (_, state) in sorted(read_decisions(store).items(), key=lambda item: item[::-1]):
+        if state == "removed":
+            continue
+        if name == "value":
+            lists = lists if lists.own_mark(text) else replace(lists, marks=(*lists.marks, text))
+        elif state == "apart" and line_key(text) not in map(line_key, lists.subjects):
+            lists = replace(lists, subjects=(*lists.subjects, text))
+        else:
+            lists = lists.with_subject(text)
+    return lists
+
+
+def decide(store: SealedStore, name: ListName, texts: Iterable[str], state: State, now_ms: int) -> None:
+    """Add texts to a list in their order, or remove them, durably.
+
+    The decisions count as the newest, even if this computer's clock is behind a colleague's clock.
+    """
+    earlier = read_decisions(store)
+    first_ms = max([now_ms, *(time_ms + 1 for time_ms, _ in earlier.values())])
+    note_decisions(store, {(name, text): (first_ms + place, state) for place, text in enumerate(texts)})
+
+
+def note_subjects(store: SealedStore, records: Iterable[Mapping[str, Any]], now_ms: int) -> None:
+    """Add the subjects in the fields of some signed records to the list, unless they are listed."""
+    subjects = dict.fromkeys(fields["subject_title"] for fields in records if "subject_title" in fields)
+    if subjects:
+        lists = read_lists(store)
+        decide(
+            store, "subject_title", [text for text in subjects if not lists.subject(text)], "listed", now_ms
+        )
+
+
+def read_decisions(store: SealedStore) -> Decisions:
+    """Return all decisions about the lists, as colleagues exchange them."""
+    return _DECISIONS.read(store)
+
+
+def note_decisions(store: SealedStore, decisions: Decisions) -> None:
+    """Store decisions about the lists, durably. Older decisions and texts that are no lines are ignored."""
+    earlier = read_decisions(store)
+    newer = {
+        key: decision
+        for key, decision in decisions.items()
+        if not line_problem(key[1]) and (key not in earlier or decision > earlier[key])
+    }
+    if newer:
+        _DECISIONS.write(store, earlier | newer)
+
+
+@lru_cache(maxsize=4096)
+def _subject_key(text: str) -> str:
+    """Return a key that is equal for all names of a subject, such as Maths and Mathematics."""
+    key = line_key(text.replace("&", "and"))
+    return _usual_names().get(key, key)
+
+
+@cache
+def _usual_names() -> Mapping[str, str]:
+    """Map the key of each name in the curricula to the key of the subject's usual name."""
+    subjects = (names for of_language in curricula().values() for names in of_language)
+    return {line_key(name): line_key(names[0]) for names in subjects for name in names}

@@ -1,0 +1,1 @@
+"""Keeps the workspace in step with the agency's node."""

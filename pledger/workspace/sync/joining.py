@@ -1,0 +1,136 @@
+"""Brings a member of staff into a ledger: makes the workspace, and asks the registrar for rights.
+
+Every step can be repeated. The request is kept in the workspace, so its check code stays the same until the
+request expires.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from ledger.crypto import SigningKey
+from ledger.days import day_number
+from ledger.errors import Malformed, VerificationError
+from ledger.governance.roster import Roster
+from ledger.verify.rosters import read_checked_rosters
+from pledger.base.files import read_file, replace_file
+from pledger.client.http_client import HttpClient
+from pledger.errors import Usage
+from pledger.protocol.environment import CancelSwitch
+from pledger.protocol.invitation import Invitation, is_invitation, parse_invitation
+from pledger.protocol.join_request import (
+    JOIN_BYTES_MAX,
+    Applicant,
+    JoinRequest,
+    NewStaff,
+    parse_join_request,
+    post_join_request,
+    sign_join_request,
+)
+from pledger.workspace.store.folder import (
+    Settings,
+    Target,
+    WorkspaceFolder,
+    connect_workspace,
+    make_workspace,
+)
+from pledger.workspace.sync.public_log import CheckedNode
+
+REQUEST_FILE = "join.request"
+
+
+def make_joined_workspace(
+    home: Path, node: CheckedNode, passphrase: str, *, unit: str, is_issuer: bool
+) -> WorkspaceFolder:
+    """Make a staff key and its workspace, and connect the workspace to a checked node.
+
+    Raises `VerificationError` if the roster has the node's address for another agency.
+    """
+    target = node.target
+    _check_agency(target, read_checked_rosters(node.source, target.ledger_id)[-1])
+    settings = Settings(
+        ledger_id=target.ledger_id.hex(), agency=target.agency, unit=unit, is_issuer=is_issuer
+    )
+    workspace = make_workspace(home, settings, passphrase, os.urandom)
+    return connect_workspace(workspace, node.source, target, node.versions)
+
+
+def _check_agency(target: Target, roster: Roster) -> None:
+    """Compare the agency that a node claims to be with the roster. An invitation names no agency."""
+    owners = [name for name, url in roster.urls.items() if url.rstrip("/") == target.url.rstrip("/")]
+    if owners and target.agency not in owners:
+        raise VerificationError(
+            "the roster has {url} as the address of {owner}, but {agency} answers there: tell the agency "
+            "that has invited you",
+            target.url,
+            owners[0],
+            target.agency,
+        )
+
+
+def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
+    """Return the invitation by which an existing workspace checks a node.
+
+    ``typed`` is an invitation, or the node's new address: a workspace knows the ledger id. Raises `Usage` for
+    an invitation to another ledger, and for a plain address if the workspace has lost the rosters.
+    """
+    if is_invitation(typed):
+        invitation = parse_invitation(typed)
+        if invitation.ledger_id != workspace.ledger_id:
+            raise Usage(
+                "{home} belongs to another ledger than this invitation: name another folder with --home",
+                workspace.home,
+            )
+        return invitation
+    if not workspace.database_path.exists():
+        raise Usage("{home} has no roster: give the whole invitation from the agency", workspace.home)
+    url = typed or workspace.settings.url
+    return Invitation(url=url, ledger_id=workspace.ledger_id, roster_hash=workspace.rosters()[-1].hash)
+
+
+def ask_for_rights(
+    workspace: WorkspaceFolder,
+    unlock: Callable[[], SigningKey],
+    today: datetime.date,
+    line: CancelSwitch | None = None,
+) -> str:
+    """Leave the workspace's request at the agency's node, and return the check code for the registrar.
+
+    ``unlock`` is called only if a new request has to be signed.
+    """
+    settings = workspace.settings
+    applicant = NewStaff(agency=settings.agency, unit=settings.unit, is_issuer=settings.is_issuer)
+    request = current_request(workspace.home, applicant, workspace.rosters(), unlock, today)
+    with HttpClient(settings.url, line=line) as client:
+        client.run(post_join_request(request))
+    return request.check_code
+
+
+def current_request(
+    folder: Path,
+    applicant: Applicant,
+    rosters: Sequence[Roster],
+    unlock: Callable[[], SigningKey],
+    today: datetime.date,
+) -> JoinRequest:
+    """Return the folder's stored request if still valid; else sign and store a new request."""
+    kept = kept_request(folder)
+    if kept is not None and kept.applicant == applicant:
+        with suppress(VerificationError):
+            kept.check_current(rosters, day_number(today))
+            return kept
+    request = sign_join_request(applicant, rosters, unlock(), day_number(today))
+    replace_file(folder / REQUEST_FILE, request.raw)
+    return request
+
+
+def kept_request(folder: Path) -> JoinRequest | None:
+    """Return the request that is kept in a folder; None if there is none, or if it is damaged."""
+    if (folder / REQUEST_FILE).is_file():
+        with suppress(Malformed, VerificationError):
+            return parse_join_request(read_file(folder / REQUEST_FILE, bytes_max=JOIN_BYTES_MAX))
+    return None

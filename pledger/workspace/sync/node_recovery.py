@@ -1,0 +1,105 @@
+"""Keeps the requests that staff have signed for families, and resends them when the node has lost data.
+
+Entries come back by `pledger.workspace.sync.receipts`. Forms, further slips and the ends of slips are no
+entries of this workspace: the node writes their records. So each request is kept here, and the school's slips
+wait until the node has them all again (`node.records.restore`). The proofs of finished erasures go back too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from ledger import codec
+from ledger.records.erasure import ErasureProof
+from ledger.records.paper import pseudonym_of
+from ledger.records.requests import Envelope
+from pledger.protocol.messages import ProblemAnswer, Procedure, is_refusal
+from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
+from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
+from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.hidden import PROOFS
+
+REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
+"""The requests that this key has signed or confirmed, by the id of what this key has signed."""
+LOSS_REPORT = SealedValue("loss_report", LossReport)
+"""What the node said last about its losses."""
+UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
+"""For the id of a loss, the pseudonyms of the pupils whose requests the node could not record again."""
+
+
+def ask_and_keep(
+    store: SealedStore, action: OfStaff, confirmed: Envelope | None, asker: Asker
+) -> Procedure[dict[str, Any]]:
+    """Send a request for a family, and keep it unless refused; return the answer.
+
+    ``confirmed`` is the colleague's request that ``action`` confirms, if any. The request is stored first,
+    because the answer may get lost.
+    """
+    request = sign_as(action, asker)
+    own = request.raw, request.signature
+    if confirmed is None:
+        kept = StaffRequest(first=own)
+    else:
+        kept = StaffRequest(first=(confirmed.raw, confirmed.signature), second=own)
+    REQUESTS.put(store, {request.id: kept})
+    try:
+        return (yield from send_signed(request, asker))
+    except ProblemAnswer as answer:
+        if is_refusal(answer.problem.status):
+            REQUESTS.remove(store, [request.id])
+        raise
+
+
+def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
+    """Return all kept requests in the order of signing, in groups that fit into a ``resend``."""
+    requests = sorted(REQUESTS.read(store).values(), key=lambda request: request.envelopes()[0].created_ms)
+    return [requests[at : at + RESENT_MAX] for at in range(0, len(requests), RESENT_MAX)]
+
+
+def ask_losses(asker: Asker) -> Procedure[LossReport]:
+    """Ask the node for the report on lost data and on pending work at the asker's school."""
+    return codec.typed(LossReport, (yield from ask_staff("losses", {}, asker)), "losses")
+
+
+def resend(requests: Sequence[StaffRequest], asker: Asker) -> Procedure[list[bytes]]:
+    """Send requests again; return the pseudonym of each request that the node could not record."""
+    arguments = codec.plain(Resend(requests=tuple(_renewed(requests, asker))))
+    answer = codec.typed(ResendAnswer, (yield from ask_staff("resend", arguments, asker)), "resend")
+    unrecorded = (request for index, request in enumerate(requests) if index in answer.open)
+    return [pseudonym_of(request.envelopes()[0]) for request in unrecorded]
+
+
+def kept_proofs(store: SealedStore) -> list[ErasureProof]:
+    """Return all proofs of finished erasures that the node has given to this workspace."""
+    return [proof for proofs in PROOFS.read(store).values() for proof in proofs]
+
+
+def resend_proof(proof: ErasureProof, asker: Asker) -> Procedure[None]:
+    """Send the proof of an erasure back, so that the node destroys the records again."""
+    yield from ask_staff("resend", codec.plain(Resend(proofs=(proof,))), asker)
+
+
+def say_resent(report: LossReport, asker: Asker) -> Procedure[None]:
+    """Tell the node that this workspace has sent everything again."""
+    yield from ask_staff("resent", {"loss": report.loss}, asker)
+
+
+def ask_slips(unit: str, asker: Asker) -> Procedure[SlipList]:
+    """Fetch the list of the slips in force at a school that waits."""
+    return codec.typed(SlipList, (yield from ask_staff("slips", {"school": unit}, asker)), "slips")
+
+
+def confirm_slips(unit: str, slips: SlipList, asker: Asker) -> Procedure[bool]:
+    """Confirm the list of a school's slips; return whether the school still waits for a colleague."""
+    answer = yield from ask_staff("confirm_slips", {"school": unit, "digest": slips.digest}, asker)
+    return answer.get("waits") != 0
+
+
+def _renewed(requests: Sequence[StaffRequest], asker: Asker) -> Iterator[StaffRequest]:
+    """Yield the requests, with each end of a slip signed anew, as the node demands."""
+    for request in requests:
+        first, _ = request.envelopes()
+        if first.name == "end_slip":
+            first = sign_as(OfStaff(name=first.name, arguments=first.arguments), asker)
+        yield StaffRequest(first=(first.raw, first.signature), second=request.second)

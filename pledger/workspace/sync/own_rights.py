@@ -1,0 +1,42 @@
+"""Keeps the rights of the workspace's key as the node named them last, so that pages know them offline.
+
+The copy only shapes forms and warnings. The node decides what a key may do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import date
+
+from ledger.days import day_of
+from pledger.protocol.signed_request import StaffKey
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.sync.session import Session
+
+WARNING_DAYS = 30
+"""Days before the end of a right from which staff and registrar are warned."""
+
+_OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
+
+
+def read_own_rights(store: SealedStore) -> tuple[StaffKey, ...]:
+    """Return the key's rights at the workspace's school; none before the node's first answer."""
+    return _OWN_RIGHTS.read(store)
+
+
+def note_own_rights(session: Session, keys: Iterable[StaffKey]) -> None:
+    """Store the own rights among the node's ``keys``. Ended rights stay, so that a page can name the day."""
+    own_key, unit = session.signer.public_key, session.workspace.settings.unit
+    rights = tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
+    if rights and rights != read_own_rights(session.store):
+        _OWN_RIGHTS.write(session.store, rights)
+
+
+def last_day_of(rights: Iterable[StaffKey]) -> date | None:
+    """Return the last day of the rights and their renewals; None without rights."""
+    return max((day_of(right.renewed_until) for right in rights), default=None)
+
+
+def is_ending(last_day: date | None, today: date) -> bool:
+    """Return whether a right ends within `WARNING_DAYS`, or has ended."""
+    return last_day is not None and (last_day - today).days <= WARNING_DAYS

@@ -1,0 +1,94 @@
+"""Downloads have the workspace's live records, add nothing when imported, and are named at an erasure."""
+
+from __future__ import annotations
+
+import io
+import shutil
+from pathlib import Path
+
+import openpyxl
+import pytest
+
+from pledger.workspace.store.download_notes import read_downloads
+from tests.support.agencies import Nodes
+from tests.support.clerks import Clerk, colleague_of, live_records
+from tests.support.downloads import rows_of
+from tests.support.lying_node import lying_node
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import open_class, open_pupil
+from tests.support.pupil_changes import refile
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
+
+ALENA, TIHON = "Сказкина Алёна", "Небывалов Тихон"
+
+
+def marks_in(data: bytes) -> dict[str, str]:
+    return {row["name"]: row["value"] for row in rows_of(data)}
+
+
+def saved(office: OfficeClient, topic: str) -> bytes:
+    office.saved = b""
+    office.press(topic)
+    assert office.saved, office.text
+    return office.saved
+
+
+def test_each_page_saves_its_records_without_the_node(clerk: Clerk, nodes: Nodes) -> None:
+    for node in nodes.served:
+        node.stop()
+    with unlocked_office(clerk.home) as office:
+        open_pupil(office, ALENA)
+        assert marks_in(saved(office, "marks")) == {ALENA: "5"}
+        office.get("signed")
+        assert marks_in(saved(office, "marks")) == {ALENA: "5", TIHON: "4"}
+        office.follow("clerk-marks.csv")
+        assert openpyxl.load_workbook(io.BytesIO(saved(office, "all")))["Marks"].max_row == 3
+        open_class(office)
+        assert "no such records" in office.press("marks"), "the marks are from an earlier school year"
+
+
+def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:
+    path = clerk.folder / "7a.csv"
+    assert clerk.ask("portfolio", "--class", "7А", "--only", "marks", "-o", path)["records"] == 2
+    clerk.type("withdraw", live_records(clerk, "subject_result")[0].hash.hex(), "--reason", "court", "--yes")
+    colleague = colleague_of(clerk)
+    assert "signed before: 2." in colleague.type("import", path, "--yes", "--offline").output
+    assert colleague.entries() == []
+
+
+def test_the_command_names_the_classes_for_an_unknown_class(clerk: Clerk) -> None:
+    assert "7а, 7б" in clerk.type("portfolio", "--class", "9а", "-o", clerk.folder / "9a.csv", code=2).output
+
+
+def test_a_download_with_a_record_of_the_wrong_child_is_named(clerk: Clerk) -> None:
+    clerk.type("portfolio", "--class", "7а", "-o", clerk.folder / "7a.csv")
+    refile(clerk, live_records(clerk, "subject_result")[0].hash.hex(), "7b-01")
+    told = ["7a.csv" in "".join(clerk.type("outbox", "send").output.split()) for _ in range(2)]
+    assert told == [True, False]
+
+
+def test_a_restored_workspace_remembers_the_downloads(clerk: Clerk) -> None:
+    clerk.type("portfolio", "7a-01", "-o", clerk.folder / "7a-01.csv")
+    (stick := clerk.folder / "stick").mkdir()
+    clerk.type("staff", "backup", stick)
+    shutil.rmtree(clerk.home)
+    clerk.type("staff", "restore", stick)
+    assert [Path(note.name).name for note in read_downloads(clerk.store)] == ["7a-01.csv"]
+
+
+def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> None:
+    """A later download lacks the hidden record."""
+    for local_id in ("7a-01", "7a-02"):
+        clerk.type("portfolio", local_id, "-o", clerk.folder / f"{local_id}.csv")
+    [mark] = [record for record in clerk.records() if record.fields.get("value") == "5"]
+    with lying_node(mark.hash):
+        told = "".join(clerk.type("outbox", "send").output.split())
+    assert "7a-01.csv" in told and "7a-02.csv" not in told
+    with unlocked_office(clerk.home) as office:
+        office.get("signed")
+        assert marks_in(saved(office, "marks")) == {TIHON: "4"}
+        assert "7a-01.csv" in office.get("classes") and "7a-02.csv" not in office.text
+        office.follow("Downloaded files")
+        assert "7a-01.csv" not in office.press("I have deleted it")
+        assert "7a-01.csv" not in office.get("classes")

@@ -1,0 +1,98 @@
+"""A pupil is enrolled by a form, which is checked like a class list."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cli.office.pages.test_pupils import ALENA, TIHON
+from tests.support.clerks import Computer
+from tests.support.office_client import OfficeClient
+from tests.support.office_pages import open_class
+
+ZLATA = "Лукоморьева Злата"
+CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
+
+
+def names(computer: Computer) -> list[str]:
+    """Return the names in the class register."""
+    return [pupil.name for pupil in computer.register().pupils.values()]
+
+
+@pytest.mark.slow
+def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeClient) -> None:
+    """The class comes from the page before, and the notice from the other families."""
+    open_class(office)
+    office.follow("Add a pupil")
+    assert ("class", "7а") in office.page.forms[-1].fields
+    text = office.press("Check it", **CHILD)
+    assert "Class 7а" in text and "First day in the class 1 Dec 2026" in text
+    assert ZLATA not in names(computer)
+    text = office.press("Sign")
+    assert "Recorded. Now make the family's slip" in text
+    [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
+    assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
+    kinds = {record.kind for record in computer.entries()[-1].records}
+    notices = [record for record in computer.records() if record.kind == "notice"]
+    assert kinds <= {"enrolment", "notice"}
+    assert {notice.fields["text_hash"] for notice in notices} == {"ab" * 32}
+
+
+def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
+    computer: Computer, office: OfficeClient
+) -> None:
+    """A second portfolio of the same child would stay for good."""
+    office.get("add")
+    text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
+    assert "Yes, this is another child" in text
+    assert "Сказкина Алёна" not in names(computer)
+    office.press("Check it", is_another="1")
+    assert "Recorded." in office.press("Sign")
+    assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
+
+
+def test_namesakes_are_told_apart_by_their_numbers(office: OfficeClient) -> None:
+    """The new child gets the number from the school's own system."""
+    office.get("add")
+    office.press("Check it", **CHILD | {"name": ALENA, "local_id": "A926"})
+    office.press("Check it", is_another="1")
+    office.press("Sign")
+    namesakes = [f"{ALENA} · 7a-01", f"{ALENA} · A926"]
+    open_class(office)
+    assert {*namesakes, TIHON} <= office.page.links.keys()
+    cards = office.follow("Report cards of all")
+    assert all(name in cards for name in namesakes)
+    open_class(office)
+    office.press("Type marks", subject="Алгебра", term="year")
+    office.fill(namesakes[1], "5")
+    assert f"{namesakes[1]} 5" in office.press("Check it", scale="ru5")
+
+
+def test_the_number_of_another_pupil_is_refused(computer: Computer, office: OfficeClient) -> None:
+    office.get("add")
+    assert ALENA in office.press("Check it", **CHILD, local_id="7a-01")
+    assert "Sign" not in office.buttons and ZLATA not in names(computer)
+
+
+def test_an_enrolled_pupil_is_not_enrolled_again(computer: Computer, office: OfficeClient) -> None:
+    before = names(computer)
+    office.get("add")
+    text = office.press("Check it", **CHILD | {"name": ALENA, "date": "2026-09-01"})
+    assert "enrolled already" in text
+    assert "Sign" not in office.buttons
+    assert names(computer) == before
+
+
+def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
+    office.get("add")
+    text = office.press("Check it", **CHILD, shown_on="")
+    assert (office.status, "Choose the notice that the family was shown" in text) == (422, True)
+    assert ("name", ZLATA) in office.page.forms[-1].fields
+
+
+def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
+    """An old browser has no calendar, so the clerk types the date."""
+    for field in ("date", "shown_on"):
+        office.get("add")
+        text = office.press("Check it", **CHILD | {field: "1.12.26?"})
+        assert "The program has failed" not in text and office.status < 500
+        assert "Sign" not in office.buttons

@@ -1,0 +1,88 @@
+"""The office's settings: colleagues, keys with rights at the school, and preferences."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cli.office.web.state import read_preferences
+from tests.support.agencies import Nodes
+from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.family_slips import slips_of
+from tests.support.memory_ledger import key
+from tests.support.office_client import OfficeClient, unlocked_office
+
+
+def public(name: str) -> str:
+    return key(f"district {name}").public_key.hex()
+
+
+@pytest.fixture
+def office(offline_clerk: Clerk) -> Iterator[OfficeClient]:
+    with unlocked_office(offline_clerk.home) as office:
+        yield office
+
+
+@pytest.mark.slow
+def test_a_colleague_takes_over_from_the_pages(
+    offline_clerk: Clerk, office: OfficeClient, nodes: Nodes, tmp_path: Path
+) -> None:
+    """The names go by file, and a stranger's key is refused."""
+    clerk, stranger = offline_clerk, public("stranger")
+    colleague = clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
+    nodes.serve(clerk.agency)
+    grant(clerk.agency, "clerk", "colleague")
+    clerk.type("outbox", "send")
+    assert "If you fall ill" in office.get("classes")
+    office.follow("Add a colleague")
+    assert "this key has no rights" in office.press("Add", name="a stranger", key=stranger)
+    office.get("colleagues")
+    assert "Marina gets your lists from now on" in office.press("Add", name="Marina", key=colleague.key)
+    office.press("Save a file")
+    assert "Сказкина".encode() not in office.saved
+    with unlocked_office(colleague.home) as other:
+        assert "Has somebody of your school worked with pledger before?" in other.get("classes")
+        other.follow("Take over from a colleague")
+        file = {"file": ("names.pledger", office.saved)}
+        assert "a key that you have not added" in other.press("Take the file", files=file)
+        other.get("colleagues")
+        assert "3 pupils are new here" in other.press("Take the file", files=file, key=clerk.key)
+        assert "7а" in other.get("classes")
+    assert "If you fall ill" not in office.get("classes")
+
+
+@pytest.mark.slow
+def test_a_school_sees_which_keys_have_a_right_to_its_records(
+    offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
+) -> None:
+    """The page of the classes warns a school with a single key, once families have slips."""
+    agency, alone = offline_clerk.agency, "Your school has only one key"
+
+    def ask() -> str:
+        office.get("settings")
+        return office.press("Who has a right to this school's records, and until when")
+
+    assert "no answer from" in ask()
+    nodes.serve(agency)
+    assert "has given your key no rights" in ask()
+    grant(agency, "clerk")
+    assert "(yours) school-1 clerk" in ask() and alone in office.text
+    assert alone not in office.get("classes")
+    offline_clerk.type("outbox", "send")
+    slips_of(offline_clerk, "7a-01")
+    assert alone in office.get("classes")
+    grant(agency, "stranger", unit="school-2")
+    grant(agency, "colleague", kinds=())
+    told = ask()
+    assert public("colleague")[:4] in told and "clerk, may only confirm" in told
+    assert public("stranger")[:4] not in told and "school-2" not in told
+    assert alone not in told and alone not in office.get("classes")
+
+
+def test_preferences_are_saved(offline_clerk: Clerk, office: OfficeClient) -> None:
+    office.get("settings")
+    assert "Настройки" in office.press("Save", language="ru", minutes="5")
+    kept = read_preferences(offline_clerk.home / "office.toml")
+    assert kept.lock_after_min == 5

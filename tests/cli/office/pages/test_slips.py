@@ -1,0 +1,73 @@
+"""Slips on the office's pages are made, printed and forgotten."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+
+import pytest
+
+from cli.terminal.options import now
+from ledger.records.requests import number_of
+from pledger.workspace.families.slips import OPENED, without_slip
+from tests.support.clerks import Computer
+from tests.support.office_client import OfficeClient
+from tests.support.staff_workspace import PASSPHRASE
+
+
+def missing(office: OfficeClient) -> int:
+    """Return how many families of class 7а lack a slip, as the button says."""
+    office.get("classes")
+    return next((int(text.split()[-1]) for text in office.buttons if text.startswith("7а:")), 0)
+
+
+def test_slips_are_printed_once_and_forgotten(computer: Computer, office: OfficeClient) -> None:
+    """After the confirmation no page and no file has the secrets."""
+    assert missing(office) == 3
+    office.press("7а: make and print 3")
+    page = office.url
+    seeds = [re.sub(r"\D", "", digits) for digits in re.findall(r'class="groups">([\d <br>]+)<', office.html)]
+    assert (len(seeds), office.html.count("<img")) == (3, 3)
+    assert "folded, to the family only" in office.press("Yes")
+    assert missing(office) == 0
+    assert "<img" not in (office._go("GET", page), office.html)[1]
+    kept = b"".join(path.read_bytes() for path in computer.home.rglob("*") if path.is_file())
+    assert not [digits for digits in seeds if digits[:6].encode() in kept]
+
+
+@pytest.mark.slow
+def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
+    office.get("classes")
+    office.press("7а: make and print 3")
+    office.lock()
+    office.press("Yes")
+    office.press("Open", passphrase=PASSPHRASE)
+    assert "folded, to the family only" in office.press("Yes")
+    assert missing(office) == 0
+
+
+def test_slips_that_were_not_printed_are_made_anew(computer: Computer, office: OfficeClient) -> None:
+    office.get("classes")
+    office.press("7а: make and print 3")
+    office.get("classes")
+    office.press("Lock")
+    office.press("Open", passphrase=PASSPHRASE)
+    assert missing(office) == 3
+    office.press("7а: make and print 3")
+    office.press("Yes")
+    made = [record for record in computer.records() if record.kind == "family_key"]
+    assert len({record.fields["key"] for record in made}) == 6
+    newest = {number_of(bytes.fromhex(record.fields["key"])) for record in made[3:]}
+    assert {pupil.slip for pupil in computer.register().pupils.values() if pupil.class_name == "7а"} == newest
+
+
+def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, office: OfficeClient) -> None:
+    """An unopened slip ends on 31 August."""
+    office.get("classes")
+    office.press("7а: make and print 3")
+    office.press("Yes")
+    store, today = computer.store, now().date()
+    first, *others = (pupil for pupil in computer.register().pupils.values() if pupil.class_name == "7а")
+    assert not without_slip(store, [first, *others], today)
+    OPENED.write(store, frozenset([first.slip]))
+    assert without_slip(store, [first, *others], today + timedelta(days=366)) == others

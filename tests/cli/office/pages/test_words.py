@@ -1,0 +1,145 @@
+"""The pages speak a secretary's words."""
+
+from __future__ import annotations
+
+import gettext
+import re
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from urllib.parse import urljoin
+
+import pytest
+
+from cli.office.run import ROUTES
+from cli.office.web.render import FOLDER, term_name, without_commands, word
+from cli.terminal.options import now
+from ledger.records.record_types import school_year
+from ledger.sentence import Sentence
+from pledger import i18n
+from pledger.spoken import value_text
+from pledger.workspace.model.gradebook import TERMS
+from pledger.workspace.model.pupil import Pupil, search_pupils
+from tests import texts
+from tests.browser.office_window import route_of
+from tests.support.agencies import REPOSITORY, Nodes
+from tests.support.clerks import RESULTS, Clerk, Computer
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.programs import english_clerk
+from tests.support.source_texts import trees
+from tests.support.staff_workspace import PASSPHRASE
+
+ENGINEERS = re.compile(
+    r"\b(nodes?|ledger id|grant(s|ed)?|local ids?|not taken"
+    r"|узел|узл(а|у|ом|е|ы|ов|ам|ах)|(идентификатор\w*|id) реестра"
+    r"|грант\w*|локальн\w+ (id|номер\w*)|не взят\w*)\b",
+    re.IGNORECASE,
+)
+ENDING = ("Lock", "Quit pledger", "English", "Русский")
+"""Buttons after which a walk through the pages could not go on."""
+
+
+def test_no_sentence_of_the_office_has_an_engineers_word() -> None:
+    office = (path for path in trees() if path.startswith("cli/office/"))
+    said = [sentence for path in office for sentence in texts.of_module(trees()[path], path)]
+    said += [
+        sentence for sentence in texts.of_templates() if (FOLDER / sentence.place.partition(":")[0]).exists()
+    ]
+    assert len(said) > 500
+    english = [f"{sentence.text} {sentence.plural}" for sentence in said]
+    catalogue = gettext.translation("pledger", REPOSITORY / "pledger" / "locale", ["ru"])
+    russian = [catalogue.ngettext(one.text, one.plural, 1) for one in said]
+    russian += [catalogue.gettext(one.text) for one in said]
+    assert [text for text in (*english, *russian) if ENGINEERS.search(text)] == []
+
+
+def walk(office: OfficeClient) -> Iterator[tuple[str, str]]:
+    """Open each sort of page, and press each sort of button on it; yield the routes and texts of the
+    pages."""
+    paths = [route.path for route in ROUTES if route.method == "GET" and "{" not in route.path]
+    ending = {*ENDING, *(i18n.in_language(Sentence(text), "ru") for text in ENDING)}
+    steps: list[tuple[tuple[str, str], Callable[[], str]]] = [
+        ((office.html, office.url), partial(office.get, path)) for path in paths
+    ]
+    seen: set[object] = set(paths)
+    for shown, step in steps:
+        office.html, office.url = shown
+        text = step()
+        yield route_of(office.url), text
+        here = office.html, office.url
+        for text, link in office.page.links.items():
+            if (route := route_of(urljoin(office.url, link))) and route not in seen:
+                seen.add(route)
+                steps.append((here, partial(office.follow, text)))
+        for text in sorted(set(office.buttons) - ending - seen):
+            seen.add(text)
+            steps.append((here, partial(office.press, text)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("language", i18n.LANGUAGES)
+def test_no_page_has_an_engineers_word(clerk: Clerk, language: i18n.Language) -> None:
+    """Pages also show messages of the library and labels of the record schema."""
+    marks = RESULTS.replace("2024/2025", school_year(now().date()))
+    clerk.type("import", clerk.file("marks.csv", marks), "--yes")
+    with OfficeClient(clerk.home, language) as office:
+        office.press(office.buttons[-1], passphrase=PASSPHRASE)
+        pages = list(walk(office))
+    assert len(pages) > 60 and {"pupils/{pupil}/record/{record}", "signed/{list}"} <= dict(pages).keys()
+    assert {line for _, text in pages for line in text.splitlines() if ENGINEERS.search(line)} == set()
+
+
+def test_a_message_of_the_library_is_reworded_but_not_the_users_own_text() -> None:
+    message = "the node's answer lacks the local id of «a node in Node.js»"
+    assert without_commands(message) == "the server's answer lacks the pupil number of «a node in Node.js»"
+
+
+def test_a_page_does_not_quote_the_code_for_ended_rights() -> None:
+    message = "objections may be missing here: author.late: granted until 2027-08-31, received on 2027-09-02"
+    assert without_commands(message) == "objections may be missing here"
+
+
+@pytest.mark.parametrize("language", i18n.LANGUAGES)
+def test_a_term_has_one_name(language: i18n.Language) -> None:
+    i18n.use(language)
+    names = [{term_name(term), word(term, "term"), value_text("term", term, {})} for term in TERMS]
+    assert all(len(of_term) == 1 for of_term in names) and len(set().union(*names)) == len(TERMS)
+
+
+@pytest.mark.parametrize(
+    ("typed", "name"), [("garcia", "García Zoë"), ("lukasz", "Nowak Łukasz"), ("Zoë", "Lee Zoe")]
+)
+def test_a_search_ignores_accents(typed: str, name: str) -> None:
+    pupils = [Pupil(local_id="1", pseudonym=bytes(32), name=known) for known in (name, "Quill Ada")]
+    assert search_pupils(pupils, typed) == pupils[:1]
+
+
+def test_the_first_page_says_what_the_program_is(new_computer: Computer) -> None:
+    with unlocked_office(new_computer.home) as office:
+        assert "This program keeps your pupils' marks" in office.get("classes")
+        assert "The file, as your school's program saved it" in office.follow("Import a class list")
+
+
+def test_russia_is_asked_for_a_patronymic(office: OfficeClient) -> None:
+    assert "patronymic" in office.get("add")
+
+
+@pytest.mark.slow
+def test_england_is_not_asked_for_a_patronymic(tmp_path: Path, nodes: Nodes) -> None:
+    with unlocked_office(english_clerk(tmp_path, nodes).home) as office:
+        assert "Surname and first name" in office.get("add") and "patronymic" not in office.text
+        office.get("import")
+        office.press("Next", {"file": ("7A.csv", b"Surname,Forename,Middle name,Reg\nWren,Ida,May,7A\n")})
+        text = office.press("about column 1!C")
+        assert "Middle name" in text and "patronymic" not in text.lower()
+
+
+@pytest.mark.slow
+def test_pages_and_commands_find_a_pupil_by_a_name_without_its_accent(clerk: Clerk) -> None:
+    clerk.enrol(roster="name;class\nGarcía Nadia;7а\nGarcía Luis;7б\n")
+    with unlocked_office(clerk.home) as office:
+        assert office.press("Find", typed="garcia").count("García") == 2
+    assert len(clerk.ask("pupils", "garcia")["pupils"]) == 2
+    assert "García Nadia, 7а" in clerk.type("portfolio", "Nadia").output
+    assert "García Luis, 7б" in clerk.type("portfolio", "luis", "garcia").output
+    assert "fits several pupils: 7а-003 (García Nadia" in clerk.type("portfolio", "garcia", code=2).output

@@ -1,0 +1,388 @@
+"""A feed signs what a school's journal says, night after night, and leaves the rest to the clerk.
+
+The files in ``tests/vectors/feed`` are what a Moodle 4.3 with invented pupils gave.
+"""
+
+from __future__ import annotations
+
+import csv
+import html
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ledger.records.record import Record, make_record
+from node.records.read import RecordAccess
+from pledger.errors import ListRefused, Usage
+from pledger.workspace.colleagues.exchange import add_file, exchange, file_for
+from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
+from pledger.workspace.feed.decisions import decide_cases, open_cases
+from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
+from pledger.workspace.store.subjects import read_lists
+from pledger.workspace.sync.session import Session
+from tests.docs.guides import read_guide
+from tests.support.agencies import REPOSITORY, Nodes
+from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
+from tests.support.office_client import unlocked_office
+from tests.support.postgres_server import PostgresServer
+from tests.support.pupil_changes import at_work, rename
+
+pytestmark = pytest.mark.slow
+
+NIGHTS = REPOSITORY / "tests" / "vectors" / "feed"
+MANUAL = read_guide("FEED", "ru")
+"""The half with this school's marks and terms."""
+TERM = {"school_year": "2026/2027", "term": "q1", "scale": "ru5", "result_type": "term"}
+PUPILS = [f"M-{number:03}" for number in range(1, 31)]
+
+
+@dataclass
+class School:
+    """A clerk with a class of 30, and a feed, who are colleagues."""
+
+    clerk: Clerk
+    feed: Clerk
+    asked: list[Record] = field(default_factory=list)
+    """The records about which the node was asked in the last run."""
+    looks: list[Record] = field(default_factory=list)
+    """What the last run has added to "Who looked"."""
+
+    def run(self, file: Path, *words: str | Path, code: int = 0, source: str = "moodle") -> dict[str, Any]:
+        """Let the office and the feed work as in a day and a night; return the feed's answer."""
+        self.meet()
+        self.asked.clear()
+        self.looks.clear()
+        answer = self.feed.ask("import", file, "--source", source, "--unattended", *words, code=code)
+        self.meet()
+        return answer
+
+    def lines(self, facts: Sequence[object], *words: str, code: int = 0) -> dict[str, Any]:
+        """Run the feed with JSON Lines."""
+        text = "".join(f"{json.dumps(fact)}\n" for fact in facts)
+        return self.run(self.feed.file("marks.jsonl", text), *words, code=code)
+
+    def meet(self) -> None:
+        with at_work(self.clerk) as session:
+            exchange(session)
+
+    def decide(self, reason: str, decision: Decision) -> None:
+        with at_work(self.clerk) as session:
+            names = [case.name for _, case in open_cases(session.store) if case.reason == reason]
+            assert names
+            decide_cases(session, names, decision)
+
+    def forge(self, **content: Any) -> None:
+        """Give the clerk a file that a thief of the feed's key has made."""
+        file = ColleagueFile(writer=self.feed.signer.public_key, made_ms=2**62, **content)
+        with at_work(self.clerk) as session:
+            add_file(session, seal_colleague_file(file, self.feed.signer, session.signer.public_key))
+
+    def record(self, pupil: str, subject: str = "Алгебра", term: str = "q1") -> Record | None:
+        """Return a live mark on the clerk's computer."""
+        wanted = self.clerk.register().pseudonyms()[pupil], subject, term
+        marks = live_records(self.clerk, "subject_result")
+        found = [
+            one for one in marks if (one.pseudonym, one.fields["subject_title"], one.fields["term"]) == wanted
+        ]
+        return found[0] if found else None
+
+    def value(self, pupil: str, subject: str = "Алгебра") -> str:
+        record = self.record(pupil, subject)
+        return record.fields["value"] if record else ""
+
+    def name(self, pupil: str) -> str:
+        record = self.record(pupil)
+        assert record is not None
+        return record.hash.hex()
+
+
+@pytest.fixture
+def school(new_clerk: Clerk, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> School:
+    go_online(new_clerk, nodes)
+    facts = ("--set", "date=2026-09-01", "--set", "entry_type=next_year")
+    new_clerk.type("import", NIGHTS / "class.csv", "--yes", *NOTICE_2026, *facts)
+    grant(new_clerk.agency, "feed", role="feed", kinds=("contest_award", "subject_result"))
+    made = School(new_clerk, clerk_of(new_clerk.agency, tmp_path / "feed", "feed"))
+    (tmp_path / "drive").mkdir()
+    for own, other in ((made.clerk, made.feed), (made.feed, made.clerk)):
+        own.type("staff", "colleagues", "--add", other.key, "--folder", tmp_path / "drive")
+    check, write = Session.check, RecordAccess._write
+
+    def spy_check(session: Session, records: Sequence[Record]) -> Any:
+        made.asked += records
+        return check(session, records)
+
+    def spy_write(access: RecordAccess, rows: Sequence[tuple[Record, bytes | None]]) -> None:
+        made.looks += [row for row, _ in rows]
+        write(access, rows)
+
+    monkeypatch.setattr(Session, "check", spy_check)
+    monkeypatch.setattr(RecordAccess, "_write", spy_write)
+    return made
+
+
+def mark(pupil: str, value: object = "4", subject: str = "Алгебра") -> dict[str, Any]:
+    return {
+        "pupil": pupil,
+        "kind": "subject_result",
+        "fields": {**TERM, "subject_title": subject, "value": value},
+    }
+
+
+def outcome(answer: dict[str, Any]) -> tuple[int, int, dict[str, int]]:
+    return answer["recorded"], answer["corrected"], answer["cases"]
+
+
+def test_ten_nights_of_a_real_moodle(school: School) -> None:
+    reading = school.feed.folder / "reading.json"
+    school.feed.type("import", NIGHTS / "night1.csv", "--dry-run", "--save-reading", reading)
+
+    def night(name: str, code: int = 0) -> tuple[int, int, dict[str, int]]:
+        return outcome(school.run(NIGHTS / name, "--reading", reading, code=code))
+
+    assert night("night1.csv") == (120, 0, {})
+    assert night("night1.csv") == (0, 0, {}) and school.asked == school.looks == []
+    assert night("night3.csv") == (30, 1, {}) and school.looks == []
+    assert len(school.asked) == 32, "the differences, and the correction"
+    assert school.value("M-001") == "2"
+    assert night("night3.csv") == (0, 0, {}) and school.asked == []
+    assert night("night5.csv", 3) == (0, 0, {"missing": 1}) and school.value("M-002", "История") == "3"
+    assert night("night6.csv", 3) == (1, 0, {"missing": 1, "pupil": 1})
+    assert night("night7.csv", 3) == (0, 0, {"missing": 1, "pupil": 2}), "a new surname"
+    for broken in ("empty.csv", "error.json", "no-such-file.csv"):
+        school.run(NIGHTS / broken, "--reading", reading, code=6)
+    with unlocked_office(school.clerk.home) as office:
+        assert "Nothing has come from the journal «moodle»" in office.get("classes")
+        page = office.follow("The school's journal")
+        assert "Глеб Новиков" in page and "M-004 is Небывалов Тихон" in page and "История" in page
+        office.fill("Сказкин Иван, 7м")
+        assert "История" not in office.press("Withdraw the ticked records")
+        assert "Nothing from the journal waits" in office.press("Leave all as they are")
+    assert school.value("M-002", "История") == ""
+    rename(school.clerk, "M-004", "Отчимов Тихон")
+    assert night("night7.csv") == (1, 0, {})
+    assert night("night-hidden.csv", 3) == (0, 0, {"missing": 30})
+    assert night("night7.csv") == (0, 0, {}) and school.looks == []
+
+    published = school.feed.folder / "published.json"
+    answers = " ".join(re.findall(r"--set \S+", MANUAL)).split()
+    school.feed.type(
+        "import", NIGHTS / "published.csv", "--dry-run", "--save-reading", published, *answers, code=4
+    )
+    answer = school.run(NIGHTS / "published.csv", "--reading", published, source="algebra-7", code=3)
+    assert answer["unchanged"] == 28
+    assert outcome(answer) == (0, 0, {"conflict": 1, "pupil": 1}), (
+        "an older export does not undo another source"
+    )
+    with at_work(school.feed) as session:
+        assert session.shared.entries() == [] and len(session.register.pupils) == 30
+
+
+def test_a_persons_record_is_never_overwritten_and_asked_about_once(school: School) -> None:
+    rows = [mark(pupil) for pupil in PUPILS]
+    for pupil, value in (("M-001", "4"), ("M-002", "5")):
+        school.clerk.type("append", "subject_result", "--pupil", pupil, *_typed(mark(pupil, value)))
+    assert outcome(school.lines(rows, code=3)) == (28, 0, {"conflict": 1}) and len(school.looks) == 2
+    assert (
+        outcome(school.lines(rows, code=3)) == (0, 0, {"conflict": 1}) and school.asked == school.looks == []
+    )
+
+    school.clerk.type("correct", school.name("M-003"), "value=5", "--yes")
+    school.clerk.type("withdraw", school.name("M-004"), "--reason=court", "--yes")
+    rows[2:4] = mark("M-003", "3"), mark("M-004", "3")
+    award = {"title": "Конкурс имени Сказкина", "date": "2026-10-01"}
+    rows += [
+        {"pupil": "M-009", "kind": "contest_award", "fields": award},
+        mark("M-010", 4, "Физика"),
+        mark("X"),
+    ]
+    cases = {"conflict": 2, "withdrawn": 1, "doubt": 1, "unclear": 1, "pupil": 1}
+    assert outcome(school.lines(rows, code=3)) == (0, 0, cases)
+    assert outcome(school.lines(rows, code=3)) == (0, 0, cases) and school.asked == school.looks == []
+    assert [school.value(pupil) for pupil in PUPILS[1:4]] == ["5", "5", ""]
+    with unlocked_office(school.clerk.home) as office:
+        assert "Конкурс имени Сказкина" in office.get("journal")
+
+    for reason in ("conflict", "withdrawn", "doubt"):
+        school.decide(reason, "follow")
+    for reason in ("unclear", "pupil"):
+        school.decide(reason, "leave")
+    assert [school.value(pupil) for pupil in PUPILS[1:4]] == ["4", "3", "3"]
+    assert len(live_records(school.clerk, "contest_award")) == 1
+    assert outcome(school.lines(rows)) == (0, 0, {}) and school.asked == school.looks == []
+
+
+def test_many_corrections_wait_for_a_person(school: School) -> None:
+    def rows(changed: int, value: str) -> list[object]:
+        return [mark(pupil, value if number < changed else "4") for number, pupil in enumerate(PUPILS)]
+
+    school.lines(rows(0, ""))
+    assert outcome(school.lines(rows(3, "5"))) == (0, 3, {}), "exactly a tenth"
+    physics = [mark(pupil, subject="Физика") for pupil in PUPILS]
+    assert outcome(school.lines([*rows(4, "3"), *physics], code=4)) == (0, 0, {"held": 4})
+    assert outcome(school.lines([*rows(4, "3"), *physics], "--corrections", "3", code=4)) == (
+        0,
+        0,
+        {"held": 4},
+    )
+    with unlocked_office(school.clerk.home) as office:
+        office.get("journal")
+        office.press("Let the journal correct all")
+    assert outcome(school.lines([*rows(4, "3"), *physics])) == (30, 4, {})
+    assert outcome(school.lines([*rows(30, "2"), *physics], "--corrections", "30")) == (0, 30, {})
+
+
+def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, nodes: Nodes) -> None:
+    school.lines([mark("M-001")])
+    school.clerk.type("append", "subject_result", "--pupil", "M-002", *_typed(mark("M-002")))
+    assert (
+        "withdraws none"
+        in school.feed.type("withdraw", school.name("M-001"), "--reason=court", "--yes", code=4).output
+    )
+    school.feed.type("correct", school.name("M-002"), "value=2", "--yes", code=4)  # it cannot read the record
+    rename(school.feed, "M-001", "Подменов Тихон")
+    with at_work(school.clerk) as session:
+        for_feed, everything = file_for(session, school.feed.signer.public_key), session.outbox.entries()
+    with at_work(school.feed) as session:
+        assert add_file(session, for_feed).entries == 0
+        exchange(session)
+        assert session.shared.entries() == []
+        session.shared.update(*everything)  # as if the feed had stolen a copy
+    assert (
+        "only its own" in school.feed.type("correct", school.name("M-002"), "value=2", "--yes", code=4).output
+    )
+    school.meet()
+    assert school.clerk.register().pupils["M-001"].name == "Сказкин Тихон"
+
+    file = school.feed.file("new.jsonl", json.dumps(mark("M-003")))
+    words = ("--source", "moodle", "--unattended")
+    assert "--role feed" in school.clerk.type("import", file, *words, code=2).output
+    school.feed.type(
+        "import", school.feed.file("cut.jsonl", file.read_text() + '\n{"pupil": "M-'), *words, code=6
+    )
+    for served in nodes.served:
+        served.stop()
+    school.feed.type("import", file, *words, code=5)
+    assert len(school.feed.records()) == 1
+
+
+def test_a_thief_of_the_feeds_key_adds_no_subject_without_signing_it(school: School) -> None:
+    school.lines([mark("M-001")])
+    [stored] = school.feed.entries()
+    private, [record] = stored.submission.private, stored.records
+    assert private is not None
+    forged = make_record(
+        pseudonym=record.pseudonym,
+        kind=record.kind,
+        period=record.period,
+        fields={**record.fields, "subject_title": "Алхимия"},
+        basis=record.basis,
+        source=record.source,
+        salts=(bytes(16), bytes(16)),
+    )
+    submission = replace(stored.submission, private=replace(private, records=(forged,)))
+    school.forge(entries=(replace(stored, submission=submission),))
+    assert read_lists(school.clerk.store).subjects == ("Алгебра",)
+
+
+def test_a_thief_of_the_feeds_key_passes_on_no_persons_entry(school: School) -> None:
+    """The thief could say that its records were erased."""
+    colleague = colleague_of(school.clerk)
+    colleague.type("append", "subject_result", "--pupil", "M-001", *_typed(mark("M-001")))
+    [stored] = colleague.entries()
+    school.forge(entries=(stored.without({record.hash for record in stored.records}),))
+    with at_work(school.clerk) as session:
+        assert not session.shared.has(stored.entry_id)
+
+
+def test_a_thief_of_the_feeds_key_gets_no_clerk_to_change_a_persons_record_unawares(school: School) -> None:
+    school.clerk.type("append", "subject_result", "--pupil", "M-001", *_typed(mark("M-001", "5")))
+    record = school.record("M-001")
+    assert record is not None
+    missing = FeedCase(reason="missing", pseudonym=record.pseudonym, record=record.hash)
+    row = replace(missing, reason="conflict", kind=record.kind, fields={**record.fields, "value": "2"})
+    decoy = replace(row, pseudonym=school.clerk.register().pseudonyms()["M-002"])
+    for cases in ((missing,), (replace(row, reason="doubt"),), (replace(row, record=b""), decoy)):
+        school.forge(feed_lists={"moodle": FeedList(cases=cases)})
+        with pytest.raises((Usage, ListRefused)):
+            school.decide(cases[0].reason, "follow")
+        assert school.value("M-001") == "5"
+    school.forge(feed_lists={"moodle": FeedList(cases=(row,))})
+    school.decide("conflict", "follow")
+    assert school.value("M-001") == "2"
+
+
+@pytest.mark.parametrize("page", ["classes", "journal"])
+def test_a_thief_of_the_feeds_key_breaks_no_page_of_the_office(school: School, page: str) -> None:
+    with at_work(school.clerk) as session:
+        kinds = session.record_schema.kinds
+    cases = tuple(
+        FeedCase(reason="doubt", kind=name, fields={field_name: value}, written="?")
+        for name in ("subject_result", "contest_award")
+        for field_name in kinds[name].fields
+        for value in ("9999-99-99", 7)
+    )
+    school.forge(feed_lists={"moodle": FeedList(read_ms=2**61, tried_ms=2**62, cases=cases)})
+    with unlocked_office(school.clerk.home) as office:
+        assert "The school's journal" in html.unescape(office.get(page))
+
+
+def _typed(fact: dict[str, Any]) -> Iterator[str]:
+    return (f"{name}={text}" for name, text in fact["fields"].items())
+
+
+def test_commands_exchange_entries_with_colleagues(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> None:
+    for own, other in ((colleague, clerk), (clerk, colleague)):
+        own.type("staff", "colleagues", "--add", other.key, "--folder", tmp_path)
+    colleague.type("append", "subject_result", "--pupil", "7a-01", *_typed(mark("")))
+    [record] = colleague.records()
+    assert clerk.ask("correct", record.hash.hex()[:16], "value=5", "--yes")["recorded"] == 1
+
+
+_MOODLE = """
+CREATE TABLE given (pupil text, school_year text, term text, subject text, scale text, mark numeric(10, 5));
+INSERT INTO given VALUES {rows};
+CREATE TABLE mdl_user AS SELECT DISTINCT pupil AS id, pupil AS idnumber FROM given;
+CREATE TABLE mdl_course AS SELECT DISTINCT subject AS id, subject AS fullname FROM given;
+CREATE TABLE mdl_grade_items AS
+    SELECT DISTINCT subject || term AS id, subject AS courseid, term AS idnumber, 0 AS hidden FROM given;
+CREATE TABLE mdl_grade_grades AS
+    SELECT pupil AS userid, subject || term AS itemid, mark AS finalgrade FROM given;
+"""
+
+
+def test_the_manuals_recipe_for_psql_runs_against_postgresql(
+    school: School, postgres: PostgresServer
+) -> None:
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"], str(postgres.programs)])
+    database, folder = postgres.new_database(), school.feed.folder
+    variables = {"PATH": path, "JOURNAL_DATABASE": database, "PGCLIENTENCODING": "UTF8"}
+    environment = {**os.environ, **school.feed.environment(), **variables, "PYTHONPATH": str(REPOSITORY)}
+    [query], [recipe] = re.findall("```sql\n(.+?)```", MANUAL, re.DOTALL), re.findall("(?m)^psql .+", MANUAL)
+    (folder / "marks.sql").write_text(query, encoding="utf-8")
+
+    def run_recipe() -> int:
+        return subprocess.run(["sh", "-c", recipe], cwd=folder, env=environment, check=False).returncode
+
+    def change(sql: str) -> None:
+        psql = shutil.which("psql", path=path) or "psql"
+        subprocess.run([psql, database, "-Xq", "-c", sql], env=environment, check=True)
+
+    _, *rows = csv.reader((NIGHTS / "sql.csv").read_text(encoding="utf-8").splitlines())
+    change(_MOODLE.format(rows=", ".join(map(str, map(tuple, rows)))))
+    assert run_recipe() == 0
+    change("UPDATE mdl_grade_grades SET finalgrade = 2 WHERE userid = 'M-002' AND itemid = 'Алгебраq1'")
+    assert run_recipe() == 0
+    change("DROP TABLE mdl_course")
+    assert run_recipe() == 6
+    school.meet()
+    assert len(live_records(school.clerk, "subject_result")) == 120 and school.value("M-002") == "2"

@@ -1,0 +1,33 @@
+"""`pledger.workspace.store.disputes` keeps the node's last answer."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pledger.errors import DamagedWorkspace
+from pledger.protocol.signed_request import Objection
+from pledger.workspace.store.disputes import Wishes, read_wishes, store_wishes
+from tests.support.staff_workspace import store_in
+
+WISHES = Wishes(
+    disputed={bytes([number]) * 32: Objection("зачёт", "2026-09-01") for number in range(35)},
+)
+
+
+def test_a_dispute_is_new_only_once(tmp_path: Path) -> None:
+    assert read_wishes(store_in(tmp_path)) == Wishes()
+    assert [store_wishes(store_in(tmp_path), WISHES) for _ in range(2)] == [35, 0]
+    assert read_wishes(store_in(tmp_path)) == WISHES
+
+
+def test_a_damaged_row_is_named_until_the_next_answer_replaces_it(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    store_wishes(store, WISHES)
+    with store.writing() as database:
+        database.execute("UPDATE sealed_rows SET sealed = x'00'")
+    with pytest.raises(DamagedWorkspace, match=r"damaged.*wishes"):
+        read_wishes(store)
+    store_wishes(store, Wishes())
+    assert read_wishes(store) == Wishes()

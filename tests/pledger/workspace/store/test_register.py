@@ -1,0 +1,159 @@
+"""`pledger.workspace.store.register`: names stand on staff machines only, under the staff key."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from ledger.errors import Conflict, Malformed
+from pledger.errors import DamagedWorkspace
+from pledger.workspace.model.pupil import Change, Movement, Pupil
+from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.store.register import Register, read_register, write_register
+from tests.support.memory_ledger import key, portfolio_of, seed
+from tests.support.staff_workspace import store_in
+
+NAMES = ("Сказкина Алёна", "Небывалов Тихон")
+
+
+def enrolment(number: int = 0, class_name: str = "7а", **facts: str) -> Movement:
+    """Return an enrolment as the register keeps it."""
+    return Movement(record=seed(f"enrolment {number}"), facts={"class": class_name, **facts})
+
+
+def pupil(number: int = 0, class_name: str = "7а", **changes: object) -> Pupil:
+    fields = {
+        "local_id": f"7a-{number:02}",
+        "pseudonym": portfolio_of(f"pupil {number}"),
+        "name": NAMES[number % 2],
+        "movements": (enrolment(number, class_name),),
+    }
+    return Pupil(**(fields | changes))
+
+
+def register(count: int = 2) -> Register:
+    return Register(pupils={}).knowing(pupil(number) for number in range(count))
+
+
+@pytest.mark.slow
+def test_a_register_of_10_000_pupils_is_read_back_one_version_later(tmp_path: Path) -> None:
+    many = Register(pupils={}).knowing(pupil(number, "7", name="Ли Ян") for number in range(10_000))
+    for number, written in enumerate((register(), many)):
+        store = store_in(tmp_path / str(number))
+        write_register(store, written)
+        assert read_register(store) == replace(written, version=1)
+
+
+def test_nobody_is_named_on_the_disk(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    write_register(store, register())
+    data = store.path.read_bytes()
+    canaries = [
+        *(line.name.encode() for line in register().pupils.values()),
+        b"7a-00",
+        *register().pseudonyms().values(),
+    ]
+    assert [canary for canary in canaries if canary in data] == []
+    assert store.path.stat().st_mode & 0o077 == 0
+
+
+def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
+    """A foreign register could give a child's marks to another child."""
+    store = store_in(tmp_path)
+    write_register(SealedStore(store.path, key("stranger")), register())
+    with pytest.raises(DamagedWorkspace):
+        read_register(store)
+
+
+def change(of: Pupil, before: Movement | None = None, after: Movement | None = None) -> Change:
+    named = after or before
+    assert named is not None
+    return Change(record=named.record, pupil=replace(of, movements=()), before=before, after=after)
+
+
+def test_a_withdrawn_enrolment_restores_the_state_before_it() -> None:
+    first, second, third = (enrolment(number, f"{number + 7}а") for number in range(3))
+    whole = register(1).after(change(pupil(), after=entry) for entry in (second, third))
+    assert whole.pupils["7a-00"].class_name == "9а"
+    without_second = whole.after([change(pupil(), before=second)])
+    assert without_second.pupils["7a-00"].class_name == "9а"
+    assert without_second.after([change(pupil(), before=third)]) == register(1)
+    gone = register(1).after([change(pupil(), before=first)])
+    assert gone.pupils == {} and gone.with_pupil(pupil().pseudonym) is not None
+
+
+def test_a_change_made_twice_is_made_once_and_can_be_undone() -> None:
+    """After a kill between register and receipt everything is done again."""
+    move = change(pupil(), after=enrolment(1, "8а"))
+    mended = change(pupil(), before=enrolment(1, "8а"), after=enrolment(2, "8б"))
+    once = register().after([move, mended])
+    assert once.after([mended]) == once
+    assert once.after([mended.inverse(), move.inverse()]) == register()
+
+
+def test_no_child_ever_takes_the_line_of_another() -> None:
+    """Two pupils with the same local id both stay, each with a pseudonym."""
+    other = pupil(0, pseudonym=portfolio_of("other"), name="Иная")
+    both = register(1).after([change(other, after=other.movements[0])])
+    assert {line.pseudonym: line.name for line in both.pupils.values()} == {
+        pupil().pseudonym: NAMES[0],
+        other.pseudonym: "Иная",
+    }
+    assert both.pupils["7a-00"] == pupil()
+
+
+def test_a_pupil_who_comes_back_twice_keeps_a_line_for_each_stay() -> None:
+    known = Register(pupils={})
+    for number in range(3):
+        stay = pupil(0, pseudonym=portfolio_of(f"stay {number}"))
+        known = known.after([change(stay, after=enrolment(number))])
+        left = Movement(record=seed(f"leaving {number}"), facts={"left": "2026-06-01, transferred"})
+        if number < 2:
+            known = known.after([change(stay, after=left)])
+    assert len(known.pupils) == 3
+    assert known.pupils["7a-00"].pseudonym == portfolio_of("stay 2")
+
+
+def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path: Path) -> None:
+    """Otherwise two windows that both enrol would lose a class."""
+    store = store_in(tmp_path)
+    first = read_register(store)
+    assert first == Register(pupils={})
+    write_register(store, first.knowing([pupil(0)]))
+    before = store.path.read_bytes()
+    with pytest.raises(Conflict, match="in the meantime"):
+        write_register(store, first.knowing([pupil(1)]))
+    assert store.path.read_bytes() == before
+
+
+def test_a_register_is_decrypted_again_only_after_a_change(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    write_register(store, register(1))
+    first = read_register(store)
+    assert read_register(store).pupils["7a-00"] is first.pupils["7a-00"]
+    second = write_register(store_in(tmp_path), first.knowing([pupil(1)]))
+    assert read_register(store) == second
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{"name": ""}, {"name": "a\nb"}, {"name": "x" * 121}, {"local_id": "\x1b"}, {"pseudonym": b"short"}],
+)
+def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> None:
+    with pytest.raises(Malformed):
+        pupil(**changes)
+
+
+def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    write_register(store, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]))
+    with pytest.raises(Malformed, match="once"):
+        read_register(store)
+
+
+def test_a_register_that_nothing_changes_is_not_made_again() -> None:
+    """An import of marks asks for the register four times."""
+    known = register()
+    assert known.after(iter(())) is known
