@@ -11,10 +11,10 @@ import pytest
 
 from cli.main import pledger
 from pledger.i18n import in_language
-from tests import texts
 from tests.pledger.test_texts import OF_OPERATORS, sentences
 from tests.support.advised_options import all_commands, unknown_options
 from tests.support.source_texts import trees, walk
+from tools import texts
 
 COMMANDS = [command for command in all_commands().values() if not isinstance(command, click.Group)]
 READING = [command for command in COMMANDS if any(param.name == "encoding" for param in command.params)]

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 import pledger
-from tests.docs.generated import documents
 from tests.support.advised_options import all_commands
 from tests.support.source_texts import ROOT
+from tools.reference.generated import documents
 
 
 def headings(name: str) -> set[str]:

@@ -8,9 +8,9 @@ from functools import cache
 import pytest
 
 from pledger.i18n import LANGUAGES
-from tests import texts
 from tests.docs.guides import GUIDES, WALK, file_name, read_guide
 from tests.support.source_texts import ROOT, has_cyrillic
+from tools import texts
 
 OTHER_HALF = {"en": ("По-русски", "ru"), "ru": ("In English", "en")}
 """The text of the link at the top, and the language that it leads to."""

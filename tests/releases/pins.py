@@ -17,8 +17,8 @@ from ledger.rules import RULES
 from node.service import upgrade
 from node.store import postgres
 from pledger.workspace.store import database
-from tests.docs.api_pages import OPERATIONS
 from tests.releases.people import People
+from tools.reference.api_pages import OPERATIONS
 
 QUESTIONS = (
     "invite --dir district",

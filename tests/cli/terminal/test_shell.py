@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from tests import texts
 from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
 from tests.support.source_texts import ROOT, trees, walk
 from tests.support.staff_workspace import connected
+from tools import texts
 
 DEADLINE_S = 60
 

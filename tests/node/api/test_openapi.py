@@ -14,10 +14,10 @@ from jsonschema import Draft202012Validator
 
 from node.api.openapi import Operation
 from pledger.protocol.messages import Request
-from tests.docs.api_pages import OPERATIONS
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.operator_commands import accept
 from tests.support.virtual_network import net_of
+from tools.reference.api_pages import OPERATIONS
 
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
 

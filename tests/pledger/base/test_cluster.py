@@ -17,8 +17,8 @@ from distributed import LocalCluster
 from cli.main import pledger
 from ledger.errors import LedgerError
 from pledger.base.workers import judging_on
-from tests.bench import big_tree
 from tests.support.agencies import REPOSITORY, wait_for
+from tools.bench import big_tree
 
 ENTRIES = 20_000
 

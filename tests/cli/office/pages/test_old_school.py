@@ -13,11 +13,11 @@ import pytest
 
 from ledger.records.record import Record, parse_record
 from pledger.workspace.store.encrypted import SealedStore
-from tests.bench.school_years import CLASS_SIZE, SUBJECTS, YEAR, enrol, local_id
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
+from tools.bench.school_years import CLASS_SIZE, SUBJECTS, YEAR, enrol, local_id
 
 PUPILS = 2 * CLASS_SIZE
 TAUGHT = SUBJECTS[:2]

@@ -20,7 +20,6 @@ from pledger import i18n
 from pledger.spoken import value_text
 from pledger.workspace.model.gradebook import TERMS
 from pledger.workspace.model.pupil import Pupil, search_pupils
-from tests import texts
 from tests.browser.office_window import route_of
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import RESULTS, Clerk, Computer
@@ -28,6 +27,7 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.programs import english_clerk
 from tests.support.source_texts import trees
 from tests.support.staff_workspace import PASSPHRASE
+from tools import texts
 
 ENGINEERS = re.compile(
     r"\b(nodes?|ledger id|grant(s|ed)?|local ids?|not taken"

@@ -9,7 +9,7 @@ sent nonsense. A node keeps its databases on PostgreSQL. At the end everything i
 
 3. The node that was never killed holds as much memory and as many files as halfway through.
 
-``python -m tests.soak --minutes 3 --seed 7`` is a shorter run. The same seed gives the same acts in the same
+``python -m tools.soak --minutes 3 --seed 7`` is a shorter run. The same seed gives the same acts in the same
 order, though not at the same moments.
 """
 

@@ -12,8 +12,8 @@ from functools import partial
 from pathlib import Path
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from tests.bench.measuring import Measurement, Size, children_s, processor_s
 from tests.support.agencies import REPOSITORY
+from tools.bench.measuring import Measurement, Size, children_s, processor_s
 
 IMPORT_HELP = ("-m", "cli.main", "import", "--help")
 LIBRARIES = "import gc, os; gc.disable(); import aiohttp.web, click, jinja2; os._exit(0)"

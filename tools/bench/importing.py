@@ -35,12 +35,12 @@ from pledger.workspace.store.database import DATABASE_FILE
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.register import Register, write_register
 from pledger.workspace.sync import delivery
-from tests.bench import filled, libsodium
-from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import clerk_of
 from tests.support.memory_ledger import HOUR, key, portfolio_of, seed
 from tests.support.staff_workspace import PASSPHRASE
+from tools.bench import filled, libsodium
+from tools.bench.measuring import Measurement, Size
 
 ROWS: dict[Size, int] = {"quick": 512, "full": 20_480}
 """Rows of a list, and pupils in the class register."""
@@ -240,7 +240,7 @@ def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, numbe
     head = "local_id;school_year;term;subject_title;scale;value;result_type"
     path.write_text("\n".join([head, *lines]) + "\n", encoding="utf-8")
     arguments = [str(scratch / shape.clerk), str(path), str(shape.entry_records)]
-    command = [sys.executable, "-m", "tests.bench.importing", *arguments]
+    command = [sys.executable, "-m", "tools.bench.importing", *arguments]
     answer = json.loads(subprocess.check_output(command, cwd=REPOSITORY))
     assert (answer["recorded"], len(answer["entries"])) == (len(lines), -(-len(lines) // shape.entry_records))
     size = 1 + max(entry["index"] for entry in answer["entries"])
@@ -256,7 +256,7 @@ def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, numbe
 
 def _append(home: Path, facts: int, number: int) -> float:
     """Let a program append new marks like those of `_import`; return its processor time."""
-    command = [sys.executable, "-m", "tests.bench.program", str(home), str(facts), f"A{number}"]
+    command = [sys.executable, "-m", "tools.bench.program", str(home), str(facts), f"A{number}"]
     environment = os.environ | {"PLEDGER_PASSPHRASE": PASSPHRASE}
     return float(subprocess.check_output(command, cwd=REPOSITORY, env=environment))
 

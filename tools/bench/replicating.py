@@ -19,9 +19,9 @@ from pledger.dossier import archive
 from pledger.dossier.sources import HttpSource, ZipSource
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_checkpoint
-from tests.bench import filled
-from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import Agency, Nodes, found_agencies
+from tools.bench import filled
+from tools.bench.measuring import Measurement, Size
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 DEADLINE_S = 240.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from pledger.i18n import Language
-from tests.docs import api_pages, commands_page, kinds_page
 from tests.support.source_texts import ROOT
+from tools.reference import api_pages, commands_page, kinds_page
 
 FIRST_LINES: dict[Language, str] = {
     "en": "<!-- Generated from the code by `make texts`. Do not edit. -->",

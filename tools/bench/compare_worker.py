@@ -1,4 +1,4 @@
-"""Measures a single line for `tests.bench.compare`, with the benchmarks of any revision.
+"""Measures a single line for `tools.bench.compare`, with the benchmarks of any revision.
 
 The worker answers each line on standard input with a number: first with 0 when it is ready, then with the
 figure of a round. It imports only the named part, because all other modules differ between revisions.
@@ -15,7 +15,8 @@ from pathlib import Path
 
 def main(part: str, beginnings: list[str], sizes: dict[str, object], scratch: str, size: str) -> None:
     """Prepare a part, and measure a round for each request. At the end of the input, stop the nodes."""
-    module = importlib.import_module(f"tests.bench.{part}")
+    top = "tools" if Path("tools/bench").is_dir() else "tests"  # where 0.1.0 has its benchmarks
+    module = importlib.import_module(f"{top}.bench.{part}")
     for name in sizes.keys() & vars(module).keys():
         getattr(module, name)["full"] = sizes[name]
     module.prepare(Path(scratch), size)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from nacl import bindings
 
-from tests.bench.peers.node_peer import BYTES
+from tools.bench.peers.node_peer import BYTES
 
 _PUBLIC, _SECRET = bindings.crypto_sign_seed_keypair(bytes(32))
 

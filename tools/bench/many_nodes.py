@@ -1,4 +1,4 @@
-"""Runs many nodes in one process: ``python -m tests.bench.many_nodes DIRECTORY...``
+"""Runs many nodes in one process: ``python -m tools.bench.many_nodes DIRECTORY...``
 
 The nodes have real sockets and stores, and share only the interpreter and its event loop. Each node sends
 from its own address, because nodes count connections by address.

@@ -2,7 +2,7 @@
 
 All times are processor time. Node, commands and office are real processes.
 
-``python -m tests.bench.old_school [--pupils N] [--keep FOLDER] [LINE...]`` measures single lines. The schools
+``python -m tools.bench.old_school [--pupils N] [--keep FOLDER] [LINE...]`` measures single lines. The schools
 are written into FOLDER once, and each run works on a copy.
 """
 
@@ -20,8 +20,13 @@ from functools import cached_property, partial
 from itertools import cycle, product
 from pathlib import Path
 
-from tests.bench import filled, report, school_years
-from tests.bench.measuring import (
+from tests.support.agencies import Nodes
+from tests.support.clerks import Clerk
+from tests.support.office_client import OfficeClient
+from tests.support.pupil_changes import at_work
+from tests.support.staff_workspace import PASSPHRASE
+from tools.bench import filled, report, school_years
+from tools.bench.measuring import (
     ROUNDS,
     Measurement,
     Size,
@@ -31,12 +36,7 @@ from tests.bench.measuring import (
     processor_s,
     scratch_folder,
 )
-from tests.bench.school_years import CLASS_SIZE, SUBJECTS, TERMS, YEAR, local_id
-from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk
-from tests.support.office_client import OfficeClient
-from tests.support.pupil_changes import at_work
-from tests.support.staff_workspace import PASSPHRASE
+from tools.bench.school_years import CLASS_SIZE, SUBJECTS, TERMS, YEAR, local_id
 
 PUPILS: dict[Size, int] = {"quick": 60, "full": 1_500}
 GROWTH_MAX = 1.5
@@ -267,7 +267,7 @@ def _address_of(office: subprocess.Popen[str]) -> str:
 
 def main() -> None:
     """Measure the lines that the command line names, and print the table."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.old_school")
+    parser = argparse.ArgumentParser(prog="python -m tools.bench.old_school")
     parser.add_argument("lines", nargs="*", metavar="LINE", help=f"some of {', '.join(LINES)}; else all")
     parser.add_argument("--pupils", type=int, default=PUPILS["full"], help="a multiple of 30")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keeps the schools for the next run")

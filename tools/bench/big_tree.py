@@ -1,6 +1,6 @@
 """Writes the files of a log with millions of entries, in little memory.
 
-``python -m tests.bench.big_tree FOLDER`` verifies these files, and prints the verdict and the peak memory.
+``python -m tools.bench.big_tree FOLDER`` verifies these files, and prints the verdict and the peak memory.
 """
 
 from __future__ import annotations

@@ -22,11 +22,11 @@ from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import sign_records
 from pledger.workspace.sync.session import Session
-from tests.bench import filled
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of
 from tests.support.memory_ledger import portfolio_of
 from tests.support.pupil_changes import at_work
+from tools.bench import filled
 
 CLASS_SIZE = 30
 _CODES = [names[0].lstrip("~") for names in curricula()["ru"]]

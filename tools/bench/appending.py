@@ -25,8 +25,6 @@ from aiohttp import web
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
 from pledger.protocol.submission import ENTRIES_PATH, Submission
-from tests.bench import filled
-from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import (
     REPOSITORY,
     Agency,
@@ -38,6 +36,8 @@ from tests.support.agencies import (
     records_of,
 )
 from tests.support.memory_ledger import DAY, key
+from tools.bench import filled
+from tools.bench.measuring import Measurement, Size
 
 CLIENTS = 64
 PUPILS_OF_CLERK = 64
@@ -206,7 +206,7 @@ class _Echo:
     @classmethod
     def start(cls) -> _Echo:
         process = subprocess.Popen(
-            [sys.executable, "-m", "tests.bench.appending"],
+            [sys.executable, "-m", "tools.bench.appending"],
             cwd=REPOSITORY,
             env=os.environ | {"PYTHONUNBUFFERED": "1"},
             stdout=subprocess.PIPE,

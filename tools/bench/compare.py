@@ -1,6 +1,6 @@
-"""Runs an earlier revision and the work tree in turns: ``python -m tests.bench.compare REVISION``.
+"""Runs an earlier revision and the work tree in turns: ``python -m tools.bench.compare REVISION``.
 
-Each side is measured by its own ``tests/bench``, with the same sizes, the same Python and the same libraries.
+Each side is measured by its own benchmarks, with the same sizes, the same Python and the same libraries.
 Libraries that only the earlier revision needs are installed into a temporary folder. A run at full size
 writes its table into docs/PERFORMANCE.md.
 """
@@ -21,9 +21,9 @@ from functools import partial
 from importlib import metadata
 from pathlib import Path
 
-from tests.bench import report, starting
-from tests.bench.measuring import Measurement, Size, scratch_folder
 from tests.support.agencies import REPOSITORY
+from tools.bench import report, starting
+from tools.bench.measuring import Measurement, Size, scratch_folder
 
 WORKER = Path(__file__).with_name("compare_worker.py")
 
@@ -69,7 +69,7 @@ LINES = (
 
 def main() -> None:
     """Compare the work tree with the revision on the command line, and print the table."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.compare")
+    parser = argparse.ArgumentParser(prog="python -m tools.bench.compare")
     parser.add_argument("revision", help="the git revision to compare with")
     parser.add_argument("--quick", action="store_true", help="small sizes: only shows that both sides run")
     parser.add_argument("--scratch", type=Path, help="a folder on a real disk")

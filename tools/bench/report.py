@@ -11,9 +11,9 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 
-from tests.bench.libsodium import CORES
-from tests.bench.measuring import Measurement, Result, Size, measure
 from tests.support.agencies import REPOSITORY
+from tools.bench.libsodium import CORES
+from tools.bench.measuring import Measurement, Result, Size, measure
 
 HEAD = ("work", "result", "reference", "ratio", "spread", "goal", "load")
 UNTIMED = ("bytes a record", "bytes", "MB")

@@ -21,8 +21,8 @@ from ledger.errors import LedgerError
 from pledger.client.http_client import HttpClient
 from pledger.protocol.heads import HeadList, encode_head_list
 from pledger.protocol.procedures import fetch_head_list
-from tests.bench.measuring import Measurement, Size, processor_s
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tools.bench.measuring import Measurement, Size, processor_s
 
 INTERVALS = {"publish_interval_s": 1.0, "pull_interval_s": 1.0}
 APPENDS: dict[Size, int] = {"quick": 3, "full": 20}
@@ -101,7 +101,7 @@ def _idle_costs(folder: Path, count: int, seconds: float) -> dict[str, float]:
     """Run `_watch_network` in a new network namespace, and return its figures."""
     as_root = ["--map-root-user"] if os.geteuid() else []
     unshare = ["unshare", "--net", *as_root, "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
-    command = [sys.executable, "-m", "tests.bench.gossiping", str(folder), str(count), str(seconds)]
+    command = [sys.executable, "-m", "tools.bench.gossiping", str(folder), str(count), str(seconds)]
     return dict(json.loads(subprocess.check_output([*unshare, *command])))
 
 
@@ -133,7 +133,7 @@ def _watch_network(folder: Path, count: int, seconds: float) -> dict[str, float]
 
 def _start_many(agencies: Sequence[Agency]) -> subprocess.Popen[bytes]:
     directories = [str(agency.directory) for agency in agencies]
-    return subprocess.Popen([sys.executable, "-m", "tests.bench.many_nodes", *directories])
+    return subprocess.Popen([sys.executable, "-m", "tools.bench.many_nodes", *directories])
 
 
 def _is_settled(agency: Agency, count: int) -> bool:

@@ -36,13 +36,13 @@ from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
 from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
-from tests.bench import filled
-from tests.bench.measuring import Measurement, Size
 from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
 from tests.support.agencies import Agency, Nodes, found_agencies, is_certified, mark, records_of, wait_for
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.school import ANNA, SHARED, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
+from tools.bench import filled
+from tools.bench.measuring import Measurement, Size
 
 AGENCIES = ("district", "sport")
 MARKS = {"full": 11 * 4 * 14, "quick": 2 * LIVE_MAX}

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from tests.bench.peers.node_peer import BYTES, RUN_S, LeftOut
+from tools.bench.peers.node_peer import BYTES, RUN_S, LeftOut
 
 
 class GitRepository:

@@ -6,8 +6,8 @@ import statistics
 import sys
 from collections.abc import Sequence
 
-from tests.bench import report
-from tests.bench.measuring import Result
+from tools.bench import report
+from tools.bench.measuring import Result
 
 REGIONS, RECORDS = 89, 1_000_000_000
 """Regions of the country, and records in a year."""

@@ -1,4 +1,4 @@
-"""Runs the benchmarks: ``python -m tests.bench [--only PART] [--quick] [--scratch DIR]``.
+"""Runs the benchmarks: ``python -m tools.bench [--only PART] [--quick] [--scratch DIR]``.
 
 First all parts write their files, on all cores. Then the parts are measured one after the other. A whole run
 at full size writes its tables into docs/PERFORMANCE.md and docs/SCALE.md, and so does ``--only gossiping``.
@@ -16,9 +16,9 @@ from contextlib import closing
 from pathlib import Path
 from types import ModuleType
 
-from tests.bench import report, scale
-from tests.bench.libsodium import CORES
-from tests.bench.measuring import Result, Size, compile_packages, scratch_folder
+from tools.bench import report, scale
+from tools.bench.libsodium import CORES
+from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
 
 SCHOOL = "old_school"
 """The part with what users wait for, which has a table of its own."""
@@ -41,7 +41,7 @@ GOSSIP = "gossiping"
 
 def main() -> None:
     """Run the parts that the command line names, and print the table."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench")
+    parser = argparse.ArgumentParser(prog="python -m tools.bench")
     parser.add_argument("--only", choices=(*PARTS, GOSSIP), help="run a single part")
     parser.add_argument("--quick", action="store_true", help="small sizes: only shows that the parts run")
     parser.add_argument("--scratch", type=Path, help="a folder on a real disk, with 8 GB free")
@@ -78,7 +78,7 @@ def _prepare(parts: Sequence[str], scratch: Path, size: Size) -> None:
 
 
 def _module(part: str) -> ModuleType:
-    return importlib.import_module(f"tests.bench.{part}")
+    return importlib.import_module(f"tools.bench.{part}")
 
 
 if __name__ == "__main__":

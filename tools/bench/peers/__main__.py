@@ -1,4 +1,4 @@
-"""Compares pledger with hypercore, ssb-db2, git and SQLite: ``python -m tests.bench.peers [--quick]``.
+"""Compares pledger with hypercore, ssb-db2, git and SQLite: ``python -m tools.bench.peers [--quick]``.
 
 npm installs the first two into a temporary folder. A program that cannot run here is named and left out. A
 run at full size writes its table into docs/PERFORMANCE.md.
@@ -14,10 +14,10 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from tests.bench import appending, big_tree, replicating, report, verifying
-from tests.bench.measuring import Measurement, Result, Size, scratch_folder
-from tests.bench.peers import git, rows
-from tests.bench.peers.node_peer import LeftOut, NodePeer
+from tools.bench import appending, big_tree, replicating, report, verifying
+from tools.bench.measuring import Measurement, Result, Size, scratch_folder
+from tools.bench.peers import git, rows
+from tools.bench.peers.node_peer import LeftOut, NodePeer
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
@@ -38,7 +38,7 @@ Peer = tuple[str, Callable[[], float]]
 
 def main(words: list[str]) -> None:
     """Measure each program that can run here, in turns with pledger."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.peers")
+    parser = argparse.ArgumentParser(prog="python -m tools.bench.peers")
     parser.add_argument("--quick", action="store_true", help="small sizes: shows that it runs")
     parser.add_argument("--scratch", type=Path, default=None, help="a folder on a real disk")
     options = parser.parse_args(words)

@@ -18,11 +18,11 @@ from ledger.tlog.merkle import prove_inclusion
 from node.api import routes
 from node.service.node import Node
 from pledger.client.http_client import HttpClient
-from tests.bench import filled
-from tests.bench.measuring import Measurement, Size, peak_mb
-from tests.bench.replicating import PAIR, copied_size
 from tests.support.agencies import Agency, Nodes, found_agencies, wait_for
 from tests.support.memory_ledger import HOUR
+from tools.bench import filled
+from tools.bench.measuring import Measurement, Size, peak_mb
+from tools.bench.replicating import PAIR, copied_size
 
 ENTRIES: dict[Size, tuple[int, int]] = {"quick": (1_000, 5_000), "full": (10_000, 10_000_000)}
 """Sizes of the small log and of the large log."""

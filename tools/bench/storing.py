@@ -12,11 +12,11 @@ from pathlib import Path
 
 from ledger.records.record import Record
 from node.service.node import Node
-from tests.bench import filled
-from tests.bench.importing import PUPIL_RECORDS, enrolment, mark
-from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import Agency, found_agencies
 from tests.support.memory_ledger import HOUR
+from tools.bench import filled
+from tools.bench.importing import PUPIL_RECORDS, enrolment, mark
+from tools.bench.measuring import Measurement, Size
 
 RECORDS: dict[Size, int] = {"quick": 200, "full": 10_000}
 COMMIT_ENTRIES = 64

@@ -1,0 +1,1 @@
+"""Programs for developers: benchmarks, the soak run, translations, references and pictures."""

@@ -1,0 +1,1 @@
+"""Writes the documents in ``docs`` that are generated from the code."""
