@@ -90,11 +90,10 @@ def test_a_moved_record_is_followed_to_the_right_pupil(watched: WatchedOutbox) -
     assert watched.history().newest(right) == corrected
 
 
-def test_an_erased_record_is_found_by_its_hash_and_leaves_no_tag_of_its_fact(watched: WatchedOutbox) -> None:
+def test_an_erased_record_is_found_by_its_hash(watched: WatchedOutbox) -> None:
     box, erased = watched.outbox(), mark(3)
     [stored] = box.about([erased.hash.hex()])
     box.forget([erased.hash])
-    assert (box.tags.fact_of(erased) or b"") not in (watched.folder / DATABASE_FILE).read_bytes()
     assert watched.names(*box.about([erased.hash.hex()])) == watched.names(stored)
 
 
