@@ -266,7 +266,7 @@ def agency_options(function: Decorated) -> Decorated:
 @click.option(
     "--kinds",
     required=True,
-    help="Kinds, separated by commas; or all, for all that the role may write; or none, to confirm only.",
+    help="Kinds, separated by commas; or all that the role may read or write; or none, to confirm only.",
 )
 @click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
 @click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")

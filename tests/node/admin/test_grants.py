@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from node.admin.grants import open_agency, registered_about
+from node.admin.grants import open_agency, registered_about, scope_for
 from tests.support.agencies import SCHOOL, Nodes
-from tests.support.memory_ledger import key
+from tests.support.memory_ledger import World, key
 from tests.support.operator_commands import founded, say
 
 
@@ -38,3 +38,13 @@ def test_the_first_grant_needs_a_name_and_a_later_grant_changes_only_what_is_typ
     outbox = open_agency(district.directory).outbox(key("district registrar"))
     assert len(outbox.entries()) == 3
     assert registered_about(outbox, "school-1") == replace(SCHOOL, telephone="01632 960 999")
+
+
+@pytest.mark.parametrize("role", ["class_teacher", "deputy_head", "clerk"])
+def test_all_names_the_kinds_that_a_role_reads_or_writes(role: str) -> None:
+    schema = World().roster.record_schema
+    granted = set(scope_for(schema, role, "all", unit="school-1", is_issuer=False).kinds)
+    read = {name for name, kind in schema.kinds.items() if role in dict(kind.readers)}
+    written = {name for name, kind in schema.kinds.items() if role in kind.writing_roles}
+    assert granted == read | written
+    assert scope_for(schema, role, "none", unit="school-1", is_issuer=False).kinds == ()

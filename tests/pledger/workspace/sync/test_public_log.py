@@ -105,8 +105,8 @@ def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:
 @pytest.mark.parametrize(
     ("role", "kinds", "says"),
     [
-        ("coach", "subject_result", "does not write subject_result"),
-        ("clerk", "ratings", "does not write ratings"),
+        ("coach", "subject_result", "neither reads nor writes subject_result"),
+        ("clerk", "ratings", "neither reads nor writes ratings"),
         ("guardian", "all", "not for staff"),
         ("root", "all", "not for staff"),
         ("system", "all", "not for staff"),
