@@ -241,6 +241,16 @@ def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytes
             assert connection.recv(100).startswith(b"HTTP/1.1 200")
 
 
+def test_a_proxy_may_have_more_connections_than_a_network(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """All schools and families of a region come through it."""
+    monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
+    monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
+    begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
+    with contextlib.ExitStack() as held:
+        busy = [held.enter_context(connection) for connection in flood(port, PROXY, 5, begun)]
+        assert all(connection.recv(100).startswith(b"HTTP/1.1 100") for connection in busy)
+
+
 def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Bodies that are begun and never sent take no place from a school in another network."""
     monkeypatch.setattr(server, "OPEN_MAX", 6)
