@@ -21,6 +21,7 @@ from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.entry import DOMAIN, Entry, PrivateBodies, parse_header, records_root
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
+from node.store import rollback_guard
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import PROBLEM, ProblemDocument, parse_problem
 from pledger.protocol.procedures import check_receipt, fetch_receipt, submit
@@ -522,14 +523,14 @@ def test_what_the_instance_record_has_not_seen_does_not_leave_the_node(
 ) -> None:
     """If the rollback guard cannot be written, the node gives no receipt and publishes nothing."""
 
-    def full(size: int, root: bytes, era: int) -> None:
+    def full(data: Path, signed: rollback_guard.SignedState) -> None:
         raise StoreError("log.signed: the disk is full: free some space and try again")
 
     agency, submission = local.agency, local.agency.enrol("boris")
     path = f"/v1/entries/{submission.entry.header.entry_id.hex()}"
     published = local.node.replicas.published.checkpoint(agency.origin)
     with monkeypatch.context() as patch:
-        patch.setattr(local.node.own._rollback_guard, "write", full)
+        patch.setattr(rollback_guard, "write", full)
         for _ in range(2):
             [response] = local.post(agency.seal(submission))
             assert response.status == 503 and "full" in parse_problem(response).detail
