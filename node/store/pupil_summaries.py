@@ -15,8 +15,9 @@ from ledger.errors import StoreError, VerificationError
 from node.store.database import Database, batches
 from node.store.datakeys import DataKey, KeyStore
 
-STEP_BYTES = 32
-"""The length of a summary is a multiple of this number, so that the length says little about the pupil."""
+STEP_BYTES = 512
+"""The length of a summary is a multiple of this number. A single step holds a row whose lists are full
+(`node.own_log.pupils`), so the length tells nothing about a pupil's slips, years or corrections."""
 
 
 class Summaries:

@@ -2,22 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from node.api import routes
+from node.records import organisations
 from node.turns import finish
 from pledger.protocol.messages import Request, Response
 from tests.node.records.test_links import show
-from tests.support.agencies import mark
+from tests.support.agencies import CLUB, mark
 from tests.support.family_client import ask_family
 from tests.support.procedures import drive
-from tests.support.school import ANNA, SHARED, OfficeStaff, School, new_school, opened, two_parents
+from tests.support.school import (
+    ANNA,
+    SHARED,
+    OfficeStaff,
+    Parent,
+    School,
+    end_slip,
+    key_record,
+    new_school,
+    opened,
+    two_parents,
+)
 from tests.support.staff_requests import HOUR_MS, NOW_MS
-from tests.support.work import Work, steep
+from tests.support.work import Work, steep, steps_by_function
 
 
 @pytest.fixture
@@ -84,3 +99,64 @@ def test_a_consent_from_between_two_steps_stays_the_other_parents_secret(
     seen = drive(ask_family("see", {"proofs": 1}, father.asker()), answer_slowly)
     assert [len(row) for row in seen["proofs"]].count(1) == 1
     assert not any(b"north" in row[1] for row in seen["proofs"] if len(row) > 1)
+
+
+def steps_with_marks(folder: Path, count: int, work_of: Callable[[Parent], Work]) -> Counter[str]:
+    """Count the steps of a request about a pupil with ``count`` marks in a single entry."""
+    school = new_school(folder / str(count))
+    try:
+        school.enter(*(mark("anna", f"subject{number}", number=10 + number) for number in range(count)))
+        work = work_of(school.print_slip("anna"))
+        work()
+        return steps_by_function(work)
+    finally:
+        school.node.close()
+
+
+def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path) -> None:
+    few, many = (
+        steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"))
+        for count in (2, 60)
+    )
+    decrypting = "node/store/records.py:BodyStore._unlock"
+    assert 0 < few[decrypting] == many[decrypting]
+
+
+def test_the_page_asks_the_database_as_often_for_many_marks_as_for_few(tmp_path: Path) -> None:
+    few, many = (steps_with_marks(tmp_path, count, lambda parent: opened(parent).see) for count in (2, 60))
+    querying = "node/store/sqlite.py:SqliteDatabase.rows"
+    assert 0 < few[querying] == many[querying]
+
+
+def test_the_state_of_a_slip_is_the_same_without_the_list_in_the_summary(
+    school: School, office: OfficeStaff
+) -> None:
+    """Summaries of 0.1.0 have no list."""
+    mother, father = two_parents(school)
+    unopened = school.print_slip("anna", "aunt", by_two=True)
+    end_slip(school, key_record(school, father))
+    office.later(hours=1)
+    papers = [replace(parent, own=None) for parent in (mother, father, unopened)]
+    listed = [paper.ask("slip_state") for paper in papers]
+    with school.node.stores.database.transaction():
+        school.node.stores.bodies.summaries.forget()
+    assert [paper.ask("slip_state") for paper in papers] == listed
+    assert [state["state"] for state in listed] == ["opened", "ended", "ready"]
+
+
+def test_the_length_of_a_summary_tells_nothing_about_the_pupil(school: School, office: OfficeStaff) -> None:
+    mother, _ = two_parents(school)
+    assert all(mother.open() == {"opened": ""} for _ in range(8))
+    assert "record" in mother.ask("erase", kinds=["project", "contest_award"], period="")
+    office.later(hours=1)
+    anna, boris = school.node.stores.database.column("SELECT sealed FROM summaries")
+    assert len(anna) == len(boris) > 0
+
+
+def test_a_new_grant_makes_the_node_decrypt_no_other_grant(school: School, parent: Parent) -> None:
+    school.take(*(school.agency.grant(f"clerk {number}", unit=f"unit-{number}") for number in range(30)))
+    parent.see()
+    school.take(school.agency.grant("newcomer", about=CLUB))
+    with mock.patch.object(organisations, "parse_scope", wraps=organisations.parse_scope) as parsing:
+        assert parent.see()["about"]["title"] == CLUB.title
+    assert 0 < parsing.call_count < 10
