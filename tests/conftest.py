@@ -14,9 +14,12 @@ from pledger import i18n
 from pledger.base import keyfile
 from pledger.imports import formats, reader
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
+from tests.support.disk_failures import small_disk
 from tests.support.postgres_server import place, postgres
 
-__all__ = ["nodes", "place", "postgres"]
+__all__ = ["nodes", "place", "postgres", "small_disk"]
+
+pytest.register_assert_rewrite("tests.support.both_verifiers")
 
 # A busy machine is no defect. `make test` tries a quarter of the examples, each time others.
 settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])

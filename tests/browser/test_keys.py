@@ -13,8 +13,8 @@ from node.api import routes
 from node.web import tweetnacl
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
-from tests.ledger.test_crypto import RFC8032, SMALL_ORDER_X25519
 from tests.support.agencies import Nodes, found_agencies
+from tests.support.edwards_curve import RFC8032, SMALL_ORDER_X25519
 from tests.support.tweetnacl import need_tweetnacl
 
 pytestmark = pytest.mark.slow

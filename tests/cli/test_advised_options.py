@@ -11,8 +11,8 @@ import pytest
 
 from cli.main import pledger
 from pledger.i18n import in_language
-from tests.pledger.test_texts import OF_OPERATORS, sentences
 from tests.support.advised_options import all_commands, unknown_options
+from tests.support.sentences import OF_OPERATORS, sentences
 from tests.support.source_texts import trees, walk
 from tools import texts
 

@@ -10,14 +10,8 @@ from cli.office.web.answers import PageRequest
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
 from pledger.imports.reader import read_sheets
 from tests.support.clerks import RESULTS, ROSTER, Clerk
+from tests.support.keyboards import KEYBOARDS, on_keyboard
 from tests.support.list_files import book
-
-KEYBOARDS = {"Arabic": "٠١٢٣٤٥٦٧٨٩", "Persian": "۰۱۲۳۴۵۶۷۸۹", "wide": "０１２３４５６７８９"}
-
-
-def on_keyboard(text: str, keyboard: str = "Persian") -> str:
-    """Return a text with the digits of another keyboard."""
-    return text.translate(str.maketrans("0123456789", KEYBOARDS[keyboard]))
 
 
 def test_lists_mean_the_same_pupils(clerk: Clerk) -> None:

@@ -16,7 +16,7 @@ from ledger.forks import evidence
 from ledger.governance.events import Revoke
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
-from tests.independent_verifier.test_verifier import agreed
+from tests.support.both_verifiers import agreed
 from tests.support.forked_logs import (
     MemoryBranch,
     branches_of,
@@ -27,10 +27,9 @@ from tests.support.forked_logs import (
     reopened,
     work,
 )
-from tests.support.memory_ledger import HOUR, Log, World, record
+from tests.support.memory_ledger import HOUR, Files, Log, World, record
 
 WORLDS, MUTATIONS = 12, 4
-Files = dict[str, bytes]
 ALL = ("centre", "district", "sport")
 
 

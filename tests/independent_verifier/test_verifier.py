@@ -15,82 +15,28 @@ from typing import Any
 import pytest
 
 from ledger.errors import Malformed
-from ledger.governance.events import Revoke
 from ledger.governance.roster import roster_hash
-from ledger.origin import Head, Place
+from ledger.origin import Head
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.verify.ledger import verify
-from ledger.verify.report import Level, Report, problem_report
+from ledger.verify.report import Report, problem_report
 from pledger.dossier import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
-from tests.ledger.governance.test_roster import small_schema
-from tests.ledger.log.test_state import ATTACKS, district
 from tests.simulator.remembered import worked_out_once
 from tests.support.attacks import Attack
+from tests.support.both_verifiers import agreed, codes, facts
 from tests.support.forked_logs import nothing
-from tests.support.memory_ledger import DAY, HOUR, MemorySource, World, judged, record, seed
+from tests.support.leaf_attacks import ATTACKS, district
+from tests.support.ledger_files import rich
+from tests.support.memory_ledger import DAY, HOUR, Files, MemorySource, World, judged, record, seed
+from tests.support.roster_versions import small_schema
 
 MODULES = [
     f"tests.independent_verifier.{name}" for name in ("verifier", "formats", "roster", "log", "tree", "eras")
 ]
 FLIPS = 150
-Files = dict[str, bytes]
-
-
-def facts(report: Report) -> dict[str, Any]:
-    """Return our report in the independent verifier's form."""
-    value = report.value()
-    keys = ("origin", "size", "root", "certified_size")
-    return {
-        "verdict": value["verdict"],
-        "logs": [{name: log[name] for name in keys} for log in value["logs"]],
-        "entries": value["entries"],
-        "records": value["records"],
-        "held": value["bodies"]["held"],
-        "withheld": value["bodies"]["withheld"],
-        "problems": {
-            (problem["code"], problem["log"], problem["index"], problem["fault"])
-            for problem in value["problems"]
-        },
-    }
-
-
-def agreed(files: Files, ledger_id: bytes, level: Level = "leaf") -> dict[str, Any]:
-    """Assert that both verifiers give the same report on the files; return the report."""
-    ours = facts(verify(MemorySource(files), ledger_id, level=level))
-    assert verifier.verify(files, ledger_id, level) == ours
-    return ours
-
-
-def codes(report: dict[str, Any]) -> set[str]:
-    """Return the rules broken."""
-    return {code for code, *_ in report["problems"]}
-
-
-def rich() -> World:
-    """Return a world whose logs hold private entries, a revocation, a second card and adopt."""
-    world = World(record_schema=small_schema())
-    for log in world.logs.values():
-        log.take(log.leaf(log.private([record("notice", pseudonym=log.agency)])))
-    log = world.logs["centre"]
-    first = log.state.authority.cards[0].hash
-    card = log.card(
-        number=2,
-        prev=first,
-        registrar_keys=(log.key("second").public_key,),
-        void_from={log.key("registrar").public_key: Place(1, 2)},
-    )
-    log.take(log.leaf(log.entry([card]), hour=HOUR + 1))
-    pins = {name: (1, world.logs[name].state.authority.cards[0].hash) for name in ("district", "sport")}
-    log.take(log.leaf(log.entry([log.adopt(cards=pins)], by="system"), hour=HOUR + 2))
-    log.take(log.leaf(log.entry([revoke(log, "x")], by="second"), hour=HOUR + 2))
-    return world
-
-
-def revoke(log: Any, name: str) -> Revoke:
-    return Revoke(key=log.key(name).public_key, suspect_from=Place(1, 1))
 
 
 def certified(world: World, cosigners: tuple[str, ...]) -> Files:

@@ -1,9 +1,7 @@
 """Tests of `ledger.crypto`: RFC 8032's vectors, signatures on which verifiers disagree, and encryption."""
 
-import json
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -19,6 +17,8 @@ from tests.support.damaged_bytes import accepted, extended, flipped, spoiled, tr
 from tests.support.edwards_curve import (
     BASE,
     NEUTRAL,
+    RFC8032,
+    SMALL_ORDER_X25519,
     TORSION,
     L,
     P,
@@ -30,16 +30,8 @@ from tests.support.edwards_curve import (
     times,
 )
 
-RFC8032 = json.loads((Path(__file__).parents[1] / "vectors" / "rfc8032.json").read_text())["vectors"]
 SEED = bytes(range(32))
 NONCE = bytes(range(24))
-SMALL_ORDER_X25519 = [
-    bytes(32),
-    (1).to_bytes(32, "little"),
-    bytes.fromhex("e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b800"),
-    bytes.fromhex("5f9c95bca3508c24b1d0b1559c83ef5b04445cc4581c8e86d8224eddd09f1157"),
-    (P - 1).to_bytes(32, "little"),
-]
 
 
 @pytest.mark.parametrize("vector", RFC8032, ids=lambda vector: vector["name"])

@@ -2,25 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import random
 
 import pytest
 
 from ledger.errors import LedgerError, Refused, Rule
 from ledger.rules import RULES, check_none, in_order, violation
-from tests.ledger.forks import test_moved_records, test_repair_opening, test_repair_rules
-from tests.ledger.log import test_state
-from tests.ledger.records import test_portfolio
-from tests.ledger.verify import (
-    test_agency,
-    test_derived,
-    test_hostile_trees,
-    test_ledger,
-    test_outside,
-    test_since,
-)
-from tests.node.records import test_families
-from tests.support.attacks import COVERED
+from tests.support.source_texts import ROOT
 
 ATTACKED_ELSEWHERE = {
     "zip.layout": "a ZIP's members and layout: tests of pledger.dossier.archive and sources",
@@ -32,14 +21,28 @@ ATTACKED_ELSEWHERE = {
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""
 
 
+def attacked_rules() -> set[str]:
+    """Return the rules that any test names in the decorators ``covers`` and ``attack``."""
+    texts = [path.read_text() for path in (ROOT / "tests").rglob("*.py")]
+    trees = [ast.parse(text) for text in texts if "from tests.support.attacks import" in text]
+    functions = [node for tree in trees for node in tree.body if isinstance(node, ast.FunctionDef)]
+    found = set[str]()
+    for function in functions:
+        for decorator in function.decorator_list:
+            match decorator:
+                case ast.Call(func=ast.Name(id="covers"), args=rules):
+                    found.update(map(ast.literal_eval, rules))
+                case ast.Call(func=ast.Name(id="attack"), args=[ast.Constant(value=str(rule))]):
+                    found.add(rule)
+    return found
+
+
 def test_every_rule_of_the_table_has_an_attack_that_breaks_it() -> None:
-    assert test_state.ATTACKS and test_repair_opening.ATTACKS and test_portfolio.ATTACKS and test_ledger.TREE
-    assert test_repair_rules and test_agency and test_moved_records and test_hostile_trees and test_families
-    assert test_derived and test_outside and test_since
-    lacking = set(RULES) - set(COVERED) - set(ATTACKED_ELSEWHERE)
+    attacked = attacked_rules()
+    lacking = set(RULES) - attacked - set(ATTACKED_ELSEWHERE)
     assert not lacking, 'write a test that breaks it, under @covers("the.rule"); test_portfolio has @attack'
     assert set(ATTACKED_ELSEWHERE) <= set(RULES)
-    assert not set(COVERED) & set(ATTACKED_ELSEWHERE)
+    assert not attacked & set(ATTACKED_ELSEWHERE)
 
 
 @pytest.mark.parametrize("rule", RULES.values(), ids=str)

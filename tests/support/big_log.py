@@ -19,6 +19,9 @@ from ledger.records.entry import DOMAIN, Entry, parse_header
 from ledger.verify.ledger import verify
 from tests.support.memory_ledger import DAY, HOUR, Log, World, seed
 
+OPENED = 2
+"""Leaves before the plain ones: opening and grant."""
+
 
 class Folder:
     """A static tree in a directory."""
@@ -51,6 +54,13 @@ def fill(log: Log, entries: int) -> None:
         log.leaves.append(leaf.raw)
         head = leaf.hash
     log.rebuild()
+
+
+def plain_log(entries: int) -> Log:
+    """Return a log with so many private entries of one clerk."""
+    log = World(("sport",)).logs["sport"]
+    fill(log, entries)
+    return log
 
 
 def build(folder: Path, entries: int) -> str:

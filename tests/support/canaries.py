@@ -10,11 +10,18 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from urllib.parse import quote
 
+from ledger.records.record import Record, make_record
+from tests.support.memory_ledger import record, seed
+
 ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be", "cp1251")
 """The text encodings that are searched. For English letters both UTF-16 forms have the same bytes."""
 PACKED_BYTES_MAX = 64 * 1024 * 1024
 _ZLIB = re.compile(rb"\x1f\x8b\x08|\x78[\x01\x5e\x9c\xda]")
 _ZIP_MEMBER = re.compile(rb"PK\x03\x04.{22}(..)(..)", re.DOTALL)
+ERASED, KEPT = "KANAREIKA-7531-90", "KANAREIKA-2468-11"
+SOURCE = "Канарейкина.xlsx, строка 12"
+ON = 7
+"""Days after which an erasure is carried out."""
 
 
 def found_in(data: bytes, canaries: Mapping[str, str | bytes]) -> set[str]:
@@ -63,3 +70,17 @@ def _written(value: bytes) -> Iterator[bytes]:
         encoded = base64.b64encode(bytes(shift) + value)
         inner = encoded[-(-shift * 8 // 6) : (shift + len(value)) * 8 // 6]
         yield from (inner, inner.replace(b"+", b"-").replace(b"/", b"_"))
+
+
+def certificate(pupil: str, number: str, *, salts: str = "") -> Record:
+    """Return a certificate with a unique number and a unique source."""
+    plain = record("certificate", pseudonym=pupil, title="Diploma", document_no=number, date="2026-09-02")
+    return make_record(
+        pseudonym=plain.pseudonym,
+        kind=plain.kind,
+        period=plain.period,
+        fields=plain.fields,
+        basis=plain.basis,
+        salts=(seed(f"owner {number}{salts}")[:16], seed(f"shown {number}{salts}")[:16]),
+        source=f"{SOURCE} {number}",
+    )

@@ -5,6 +5,8 @@ shown to satisfy the equation before libsodium's profile refuses it.
 """
 
 import hashlib
+import json
+from pathlib import Path
 
 P = 2**255 - 19
 L = 2**252 + 27742317777372353535851937790883648493
@@ -14,6 +16,14 @@ Point = tuple[int, int]
 Projective = tuple[int, int, int, int]
 
 NEUTRAL: Point = (0, 1)
+RFC8032 = json.loads((Path(__file__).parents[1] / "vectors" / "rfc8032.json").read_text())["vectors"]
+SMALL_ORDER_X25519 = [
+    bytes(32),
+    (1).to_bytes(32, "little"),
+    bytes.fromhex("e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b800"),
+    bytes.fromhex("5f9c95bca3508c24b1d0b1559c83ef5b04445cc4581c8e86d8224eddd09f1157"),
+    (P - 1).to_bytes(32, "little"),
+]
 
 
 def _add(left: Projective, right: Projective) -> Projective:
@@ -91,3 +101,14 @@ def is_equal(response: int, commitment: Point, key: Point, hashed: int, cofactor
     """Return whether cofactor * S * B = cofactor * (R + k * A), without any of the strict checks."""
     right = add(commitment, times(hashed, key))
     return times(cofactor * response, BASE) == times(cofactor, right)
+
+
+def second_signature(secret: bytes, message: bytes) -> bytes:
+    """Return a valid Ed25519 signature with another nonce than RFC 8032 prescribes."""
+    hashed = hashlib.sha512(secret).digest()
+    scalar = int.from_bytes(hashed[:32], "little") & ((1 << 254) - 8) | (1 << 254)
+    nonce = int.from_bytes(hashlib.sha512(b"another nonce" + message).digest(), "little") % L
+    public = encode(times(scalar, BASE))
+    commitment = encode(times(nonce, BASE))
+    response = (nonce + challenge(commitment, public, message) * scalar) % L
+    return commitment + response.to_bytes(32, "little")

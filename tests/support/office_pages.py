@@ -5,6 +5,9 @@ from __future__ import annotations
 from tests.support.office_client import OfficeClient
 
 FORM_FIELD = "field-"
+TIHON = "Небывалов Тихон Тридевятович"
+ALENA = "Сказкина Алёна Баюновна"
+AWARD = {"title": "VSOSH", "level": "school", "result": "Gold", "date": "2026-10-12"}
 
 
 def open_pupil(office: OfficeClient, name: str) -> str:
@@ -44,3 +47,10 @@ def say_what_is_wrong(office: OfficeClient, record: str, wrong: str, **more: str
 def chosen(office: OfficeClient, pupil: str) -> str:
     """Return the value that a list of pupils sends for a label such as ``Тридевятов Иван · 5b-09``."""
     return office.html.partition(f">{pupil}<")[0].rpartition('value="')[2].rstrip('"')
+
+
+def award(office: OfficeClient, name: str = TIHON, **other: str) -> str:
+    """Record an award of a pupil."""
+    new_record(office, name, "contest_award")
+    fill_in(office, AWARD | other)
+    return office.press("Sign")

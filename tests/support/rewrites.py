@@ -5,7 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from tests.support.forked_logs import forked
+from ledger.governance.events import Revoke
+from ledger.log.state import head_of
+from tests.support.forked_logs import cut, forked, reopened
+from tests.support.ledger_files import certified, ended_at, pinned, tree
+from tests.support.memory_ledger import Files
+
+TRICKS = ("final head", "final head and cut files", "rejecting repair", "late branch")
 
 
 def rewritten(removed: int = 1, added: int = 2) -> tuple[bytes, dict[str, bytes], dict[str, bytes]]:
@@ -24,3 +30,16 @@ def folder_with(files: Mapping[str, bytes], folder: Path) -> Path:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(data)
     return folder
+
+
+def shortened(trick: str) -> tuple[bytes, Files, Files]:
+    """Return the ledger id, and the trees before and after the last entry was removed by valid steps."""
+    [log] = pinned([2])
+    short = cut(log, 4)
+    end, revokes = head_of(short.state), [Revoke(key=log.key("clerk").public_key, suspect_from=None)]
+    if trick.startswith("final head"):
+        after = tree(log if trick == "final head" else short) | ended_at(log, end, 2, dropped=True)
+    else:
+        era = reopened([log if trick == "rejecting repair" else short], kept=end, revokes=revokes)
+        after = certified(tree(log, eras=(era,)), era)
+    return log.world.ledger_id, tree(log), after

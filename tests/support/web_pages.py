@@ -64,3 +64,8 @@ class WebPages:
         self._server.shutdown()
         self._thread.join()
         self._server.server_close()
+
+
+class SilentFileServer(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *_: object) -> None:
+        """Say nothing."""

@@ -17,10 +17,10 @@ from ledger.governance.events import Revoke
 from ledger.log.state import extend, open_log
 from ledger.origin import Place
 from ledger.verify.ledger import verify
-from tests.independent_verifier.test_verifier import agreed
-from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once
+from tests.support.both_verifiers import agreed
 from tests.support.memory_ledger import Log, MemorySource, World, record
+from tests.support.roster_versions import small_schema
 
 pytestmark = pytest.mark.slow
 

@@ -6,75 +6,17 @@ Three of the four agencies are a quorum. The tests share a network and leave it 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from ledger.tlog.proof import parse_proof
-from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for
-from tests.support.network_namespaces import NamespaceNetwork, network_of
-from tests.support.operator_commands import answer_to, say
+from tests.support.agencies import Nodes, found_agencies
+from tests.support.network_namespaces import network_of
+from tests.support.operator_commands import say
+from tests.support.running_network import AGENCIES, RunningNetwork
 
 pytestmark = pytest.mark.slow
-
-AGENCIES = ("centre", "district", "sport", "youth")
-DEADLINE_S = 120
-"""With a third of the packets lost, a connection that is unlucky takes half a minute."""
-
-
-@dataclass
-class RunningNetwork:
-    """The agencies, their running nodes, and the network between them."""
-
-    network: NamespaceNetwork
-    nodes: Nodes
-    agencies: dict[str, Agency]
-    running: dict[str, RunningNode] = field(default_factory=dict)
-    sizes: dict[str, int] = field(default_factory=dict)
-    """The acknowledged size of each log."""
-    numbers: Iterator[int] = field(default_factory=itertools.count)
-
-    def start(self, *names: str) -> None:
-        """Start these nodes, all at once, and wait until they sequence."""
-        self.running |= {name: self.nodes.start(self.agencies[name], wait=False) for name in names}
-        for name in names:
-            self.nodes.wait_ready(self.running[name])
-        for name in names:
-            self.wait(lambda name=name: self.running[name].status()["is_sequencing"], f"{name} to sequence")
-
-    def append(self, *names: str) -> None:
-        """Append an entry to each of these logs; it is acknowledged."""
-        for name in names:
-            agency = self.agencies[name]
-            receipt = answer_to(agency, agency.grant(f"clerk {next(self.numbers)}"))
-            assert isinstance(receipt, bytes), receipt
-            self.sizes[name] = 1 + parse_proof(receipt).index
-
-    def logs(self, at: str) -> dict[str, dict[str, Any]]:
-        """Return the status of each log at a node, by agency."""
-        return {log["origin"].split("/")[1]: log for log in self.running[at].status()["logs"]}
-
-    def is_whole(self, at: Sequence[str] = AGENCIES, logs: Sequence[str] = AGENCIES) -> bool:
-        """Return whether the nodes hold the logs with all acknowledged entries, and certified."""
-        shown = [self.logs(name) for name in at]
-        return all(
-            view[name]["certified_size"] == view[name]["size"] == shown[0][name]["size"] >= self.sizes[name]
-            for view in shown
-            for name in logs
-        )
-
-    def wait_whole(self, at: Sequence[str] = AGENCIES, logs: Sequence[str] = AGENCIES) -> None:
-        self.wait(lambda: self.is_whole(at, logs), f"{', '.join(at)} to certify {', '.join(logs)}")
-
-    def wait(self, is_done: Any, what: str) -> None:
-        try:
-            wait_for(is_done, what, DEADLINE_S)
-        except AssertionError as error:
-            shown = {name: self.logs(name) for name in self.running}
-            raise AssertionError(f"{error}: {self.sizes}\n{shown}") from None
 
 
 @pytest.fixture(scope="module")

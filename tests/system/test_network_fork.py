@@ -26,7 +26,7 @@ from pledger.protocol.submission import Submission
 from tests.support.agencies import PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies, post, wait_for
 from tests.support.network_namespaces import NamespaceNetwork, network_of
 from tests.support.operator_commands import registrar, write_secret
-from tests.system.test_network import AGENCIES, DEADLINE_S, RunningNetwork
+from tests.support.running_network import AGENCIES, DEADLINE_S, RunningNetwork
 
 pytestmark = pytest.mark.slow
 

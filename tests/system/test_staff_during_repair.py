@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from tests.pledger.workspace.sync.test_receipts_with_nodes import AWARD, NAMES, Town
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, exchange, grant
 from tests.support.operator_commands import ask, write_secret
+from tests.support.town import AWARD, NAMES, Town
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 

@@ -36,8 +36,8 @@ from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
 from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
-from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
 from tests.support.agencies import Agency, Nodes, found_agencies, is_certified, mark, records_of, wait_for
+from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.school import ANNA, SHARED, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person

@@ -19,8 +19,7 @@ from cli.commands.demo import AGENCIES, RUSSIA
 from cli.samples.pupil import read_pupil
 from ledger.verify.ledger import verify
 from tests.browser.chromium import Browser
-from tests.browser.family_steps import CLOSE, open_portfolio
-from tests.browser.test_family_with_node import open_first
+from tests.browser.family_steps import CLOSE, open_first, open_portfolio
 from tests.independent_verifier import verifier as second_verifier
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.canaries import found_in

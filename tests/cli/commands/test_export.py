@@ -9,9 +9,9 @@ import pytest
 
 from ledger.log.state import head_of
 from pledger.protocol.invitation import Invitation
-from tests.ledger.verify.test_agency import tree
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.forked_logs import cut, forked, reopened
+from tests.support.ledger_files import tree
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten

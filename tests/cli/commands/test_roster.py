@@ -18,7 +18,7 @@ from node.directory.rosters import check_following, load_rosters
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
-from tests.ledger.governance import test_roster
+from tests.support import roster_versions
 from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, free_ports, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
@@ -118,9 +118,9 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
 
 def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
     """The version before does not name the agency that left."""
-    first, second = test_roster.drop(4)
-    third = test_roster.roster(test_roster.names(4), follows=second)
-    signatures = test_roster.sign(third, test_roster.names(3))
+    first, second = roster_versions.drop(4)
+    third = roster_versions.roster(roster_versions.names(4), follows=second)
+    signatures = roster_versions.sign(third, roster_versions.names(3))
     with pytest.raises(VerificationError, match="reuses the id"):
         check_following([first, second], (third.raw, signatures))
 

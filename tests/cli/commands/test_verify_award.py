@@ -15,9 +15,9 @@ from ledger.records.award_texts import award_texts
 from ledger.records.credential import Award
 from ledger.tlog.note import format_vkey, verifier_of
 from pledger.base.files import replace_file
-from tests.ledger.verify.test_proof import RECORDS, shown
 from tests.support.memory_ledger import World, record
 from tests.support.operator_commands import ask
+from tests.support.record_proofs import RECORDS, shown
 
 
 class Auditor:

@@ -9,8 +9,8 @@ from pathlib import Path
 from ledger.governance.events import Revoke
 from pledger.dossier import archive
 from pledger.dossier.audit import verify_place
-from tests.ledger.verify.test_agency import certified, pinned, tree
 from tests.support.forked_logs import reopened
+from tests.support.ledger_files import certified, pinned, tree
 from tests.support.memory_ledger import HOUR, World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten

@@ -14,11 +14,11 @@ import pytest
 
 from cli.commands import watch
 from pledger.protocol.invitation import Invitation, invitation_to
-from tests.pledger.dossier.test_publishing import SilentFileServer
 from tests.support.forked_logs import work
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with
+from tests.support.web_pages import SilentFileServer
 
 
 @contextmanager

@@ -11,8 +11,9 @@ from ledger.forks.evidence import false_witnesses
 from ledger.governance.roster import quorum_of
 from ledger.origin import witness_key_name
 from ledger.tlog.note import TYPE_COSIGNATURE, KeyName, Note, NoteVerifier, named, parse_note, verifier_of
-from tests.ledger.verify.test_agency import judge, pinned, tree
+from tests.support.both_verifiers import judge
 from tests.support.forked_logs import MemoryBranch
+from tests.support.ledger_files import pinned, tree
 from tests.support.memory_ledger import Log, key
 
 ALL = ("centre", "district", "sport")

@@ -13,7 +13,9 @@ from ledger.records.portfolio import add, consent_fault, portfolio_records
 from ledger.records.record import Record, make_record
 from ledger.records.requests import request_value, slip_of
 from ledger.records.rights import SLIP_DOMAIN
-from tests.ledger.records.test_portfolio import (
+from tests.support.attacks import covers
+from tests.support.memory_ledger import DAY, asked_by, family, key, record
+from tests.support.portfolios import (
     CLERK,
     SYSTEM,
     GrowingPortfolio,
@@ -24,8 +26,6 @@ from tests.ledger.records.test_portfolio import (
     staff,
     withdrawal,
 )
-from tests.support.attacks import covers
-from tests.support.memory_ledger import DAY, asked_by, family, key, record
 
 
 def two_branches(*shared: Record) -> tuple[GrowingPortfolio, GrowingPortfolio]:

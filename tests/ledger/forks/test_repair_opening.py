@@ -14,7 +14,6 @@ from ledger.log.leaf import parse_leaf
 from ledger.log.state import open_era
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_of
-from tests.ledger.log.test_state import later_roster, snapshot
 from tests.support.attacks import Attack, collector
 from tests.support.forked_logs import (
     MemoryBranch,
@@ -30,7 +29,8 @@ from tests.support.forked_logs import (
     sign_opening,
     work,
 )
-from tests.support.memory_ledger import HOUR, Log, World, record
+from tests.support.memory_ledger import HOUR, Log, World, record, snapshot
+from tests.support.roster_versions import later_roster
 
 LATER = HOUR + 5
 ATTACKS: list[Attack] = []

@@ -28,9 +28,9 @@ from ledger.log.leaf import parse_leaf
 from ledger.log.state import reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
-from tests.ledger.log.test_state import second_signature
 from tests.simulator.reading_order import ReadEntry, reading_order
 from tests.support.attacks import covers
+from tests.support.edwards_curve import second_signature
 from tests.support.forked_logs import (
     MemoryBranch,
     branches_of,

@@ -19,11 +19,11 @@ from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
 from pledger.dossier.sources import open_path
-from tests.independent_verifier.test_verifier import agreed
-from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once
+from tests.support.both_verifiers import agreed
 from tests.support.forked_logs import cut
 from tests.support.memory_ledger import Log, MemorySource, World, record
+from tests.support.roster_versions import small_schema
 
 FOUR = ("centre", "district", "port", "sport")
 """The quorum of four is three."""

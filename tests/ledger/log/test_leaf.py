@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from ledger import codec
 from ledger.errors import Malformed
 from ledger.log.leaf import HOUR_MAX, Leaf, make_leaf, parse_leaf
-from tests.ledger.records.test_entry import FIELDS
 from tests.support.damaged_bytes import accepted, spoiled
+from tests.support.entry_headers import FIELDS
 from tests.support.memory_ledger import HOUR, World, record
 from tests.support.plain_formats import pack, sha
 

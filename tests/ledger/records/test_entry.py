@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from nacl.signing import SigningKey as PlainKey
 
 from ledger import codec
-from ledger.crypto import SigningKey, is_signature
+from ledger.crypto import is_signature
 from ledger.errors import Malformed
 from ledger.records import entry
 from ledger.records.entry import (
@@ -25,12 +25,11 @@ from ledger.records.entry import (
 )
 from ledger.records.record import padding_hashes
 from tests.support.damaged_bytes import accepted, spoiled
+from tests.support.entry_headers import FIELDS, SIGNER
 from tests.support.memory_ledger import DAY, record, seed
 from tests.support.merkle_trees import tree_root
 from tests.support.plain_formats import pack, sha
 
-SIGNER = SigningKey(bytes(range(32)))
-FIELDS: list[Any] = [1, b"\x11" * 32, "district", SIGNER.public_key, 20_700, 0, 4, b"\x22" * 32]
 VECTOR = {
     "header": "9801c420" + "11" * 32 + "a86469737472696374c420"
     "03a107bff3ce10be1d70dd18e74bc09967e4d6309ba50d5f1ddc8664125531b8cd50dc0004c420" + "22" * 32,

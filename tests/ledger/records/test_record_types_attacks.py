@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from ledger.errors import Malformed
 from ledger.records.record_types import check_fields, default_schema_json, parse_record_schema
 from ledger.records.schema import is_closed_pattern
-from tests.ledger.records.test_record_types import GOOD, values
+from tests.support.record_examples import GOOD, values
 
 RECORD_SCHEMA = parse_record_schema(default_schema_json())
 

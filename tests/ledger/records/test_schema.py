@@ -17,7 +17,7 @@ from ledger.records.record_types import (
     parse_record_schema,
 )
 from ledger.records.schema import Schema, problems_of
-from tests.ledger.records.test_record_types import FORMATS, GOOD, TABLE, known
+from tests.support.record_examples import FORMATS, GOOD, TABLE, known
 
 RECORD_SCHEMA = parse_record_schema(default_schema_json())
 

@@ -7,9 +7,9 @@ import pytest
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import TileBuilder
 from ledger.verify.ledger import verify
-from tests.independent_verifier.test_verifier import agreed, codes
 from tests.support.attacks import covers
 from tests.support.big_log import fill
+from tests.support.both_verifiers import agreed, codes
 from tests.support.hash_tiles import TileFold
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.merkle_trees import MemoryTree

@@ -22,19 +22,8 @@ from ledger.verify.fast_path import extend_plain, judge_bundle, split
 from ledger.verify.ledger import verify
 from ledger.verify.log import EntryIndex, LateIndex, LogVerifier
 from pledger.base.workers import judging_ahead
-from tests.support.big_log import fill
-from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, seed
-
-OPENED = 2
-"""Leaves before the plain ones: opening and grant."""
-
-
-def plain_log(entries: int) -> Log:
-    """Return a log with so many private entries of one clerk."""
-    log = World(("sport",)).logs["sport"]
-    fill(log, entries)
-    return log
-
+from tests.support.big_log import OPENED, plain_log
+from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, seed
 
 LOG = plain_log(30)
 RAWS = LOG.leaves[OPENED:]

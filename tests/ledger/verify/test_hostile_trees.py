@@ -7,9 +7,9 @@ import pytest
 from ledger.crypto import verify_many
 from ledger.governance.events import CARDS_MAX
 from ledger.verify.proof import verify_proof
-from tests.independent_verifier.test_verifier import agreed
 from tests.support import hostile_trees
 from tests.support.attacks import covers
+from tests.support.both_verifiers import agreed
 from tests.support.hostile_trees import Maker
 from tests.support.memory_ledger import MemorySource
 from tests.support.work import GROWTH_MAX, Work, peak_of, steep

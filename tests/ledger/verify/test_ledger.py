@@ -28,13 +28,13 @@ from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.ledger import verify
 from ledger.verify.report import PROBLEMS_MAX, Report
-from tests.ledger.governance.test_roster import drop, last_write_day, names, roster, sign, small_schema
 from tests.simulator.remembered import worked_out_once
 from tests.support import plain_formats
 from tests.support.attacks import covers
-from tests.support.memory_ledger import AGENCIES, HOUR, Log, MemorySource, World, judged, record, seed
+from tests.support.ledger_files import codes
+from tests.support.memory_ledger import AGENCIES, HOUR, Files, Log, MemorySource, World, judged, record, seed
+from tests.support.roster_versions import drop, last_write_day, names, roster, sign, small_schema
 
-Files = dict[str, bytes]
 MEMORY_MB_MAX = 150
 """The memory allowed for 100,000 entries; some 40 MB are used."""
 
@@ -58,11 +58,6 @@ def judge(files: Files, **options: Any) -> Report:
     assert (report.verdict == "verified") == (not report.problems)
     json.dumps(report.value())
     return report
-
-
-def codes(report: Report) -> list[str]:
-    """Return the rules that were named."""
-    return [problem.code for problem in report.problems]
 
 
 def log_of(path: str) -> str:

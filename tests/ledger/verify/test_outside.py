@@ -9,9 +9,9 @@ from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from ledger.tlog.policy import parse_policy
 from ledger.verify.ledger import audit
 from ledger.verify.outside import witnessed
-from tests.independent_verifier.test_verifier import agreed
-from tests.ledger.verify.test_agency import ended_at
 from tests.support.attacks import covers
+from tests.support.both_verifiers import agreed
+from tests.support.ledger_files import ended_at
 from tests.support.memory_ledger import MemorySource, World, key
 
 WORLD = World(("sport",))

@@ -18,19 +18,17 @@ from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
 from ledger.records.entry import PrivateBodies
-from ledger.tlog.merkle import prove_inclusion_in
 from ledger.tlog.note import format_vkey, verifier_of
-from ledger.tlog.proof import TlogProof, format_proof, parse_proof
+from ledger.tlog.proof import format_proof, parse_proof
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
-from tests.ledger.verify.test_agency import certified, codes, tree
-from tests.ledger.verify.test_agency import pinned as pinned_branches
 from tests.support import forked_logs
+from tests.support.ledger_files import certified, codes, tree
+from tests.support.ledger_files import pinned as pinned_branches
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
-
-RECORDS = (record("notice"), record("enrolment"), record())
+from tests.support.record_proofs import RECORDS, receipt, shown
 
 
 @pytest.fixture(scope="module")
@@ -39,17 +37,6 @@ def world() -> World:
     log = world.logs["district"]
     log.take(log.leaf(log.private(RECORDS)))
     return world
-
-
-def receipt(log: Log, index: int) -> TlogProof:
-    hashes = [verdict.hash for verdict in log.judged()]
-    path = prove_inclusion_in(hashes, index)
-    return TlogProof(extra=log.leaves[index], index=index, hashes=tuple(path), checkpoint=log.checkpoint())
-
-
-def shown(log: Log, index: int = 2) -> bytes:
-    bodies = PrivateBodies(padding_seed=seed("padding 0"), records=RECORDS)
-    return make_record_proof(receipt(log, index), record(), bodies.hashes)
 
 
 def judge(world: World, proof: bytes, ledger_id: bytes | None = None) -> Report:

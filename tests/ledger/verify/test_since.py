@@ -7,16 +7,15 @@ import json
 
 import pytest
 
-from ledger.governance.events import Revoke
 from ledger.log.state import head_of
 from ledger.verify.changes import audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import audit
 from ledger.verify.since import continued, states_of
-from tests.ledger.verify.test_agency import Files, certified, ended_at, evidence_of, pinned, tree
 from tests.support.attacks import covers
 from tests.support.forked_logs import cut, reopened, work
+from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
 from tests.support.memory_ledger import MemorySource, World
-from tests.support.rewrites import rewritten
+from tests.support.rewrites import TRICKS, rewritten, shortened
 
 
 def problems(ledger_id: bytes, before: dict[str, bytes], after: dict[str, bytes]) -> list[tuple[str, str]]:
@@ -47,22 +46,6 @@ def test_a_repair_continues_the_branch_that_it_closes_but_not_one_that_it_hides(
     assert problems(ledger_id, before, certified(tree(short, eras=(hiding,)), hiding)) == [
         ("log.rewritten", "owner")
     ]
-
-
-TRICKS = ("final head", "final head and cut files", "rejecting repair", "late branch")
-
-
-def shortened(trick: str) -> tuple[bytes, Files, Files]:
-    """Return the ledger id, and the trees before and after the last entry was removed by valid steps."""
-    [log] = pinned([2])
-    short = cut(log, 4)
-    end, revokes = head_of(short.state), [Revoke(key=log.key("clerk").public_key, suspect_from=None)]
-    if trick.startswith("final head"):
-        after = tree(log if trick == "final head" else short) | ended_at(log, end, 2, dropped=True)
-    else:
-        era = reopened([log if trick == "rejecting repair" else short], kept=end, revokes=revokes)
-        after = certified(tree(log, eras=(era,)), era)
-    return log.world.ledger_id, tree(log), after
 
 
 @covers("log.shortened")

@@ -13,8 +13,8 @@ from node.admin import joining
 from node.admin.agency import PUBLIC_FILE, PublicFile, public_value
 from node.directory.config import format_config, parse_config
 from pledger.protocol.invitation import RosterFiles, invitation_to
-from tests.ledger.governance.test_roster import END, roster, sign
 from tests.support.memory_ledger import key
+from tests.support.roster_versions import END, roster, sign
 
 URL = "https://a1.example"
 FIRST = roster(["a1"])

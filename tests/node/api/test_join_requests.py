@@ -20,9 +20,9 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.protocol.messages import Response
-from tests.ledger.governance.test_roster import roster
 from tests.support.agencies import found_agencies
 from tests.support.memory_ledger import DAY, key
+from tests.support.roster_versions import roster
 
 STAFF = NewStaff(agency="district", unit="school-7", is_issuer=False)
 

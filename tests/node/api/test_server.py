@@ -10,16 +10,14 @@ import signal
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
-from ipaddress import ip_network
 from unittest.mock import Mock
 
 import pytest
 from aiohttp import StreamReader
 
 from ledger.crypto import SigningKey
-from ledger.errors import VerificationError
 from node.api import server
 from node.api.listen_address import bind
 from node.api.routes import REQUEST_BYTES_MAX
@@ -28,12 +26,10 @@ from pledger.client.http_client import HttpClient
 from pledger.client.http_exchange import exchange, open_session
 from pledger.protocol.messages import Procedure, Request, Response
 from pledger.protocol.procedures import BODIES, BODIES_MISSING
-from pledger.protocol.upload import STRANGER_BYTES_MAX, AnnouncedBody, BodyAuthor, parse_announced
+from pledger.protocol.upload import STRANGER_BYTES_MAX, BodyAuthor
+from tests.support.http_servers import CLERK, flood, http_server
 from tests.support.memory_ledger import seed
 from tests.support.procedures import send
-
-CLERK = BodyAuthor(ledger_id=bytes(32), agency="district", signer=SigningKey(seed("clerk")))
-
 
 PROXY = "127.0.0.9"
 LARGE = bytes(16_000_000)
@@ -43,30 +39,6 @@ LARGE = bytes(16_000_000)
 async def _echo(request: Request) -> Response:
     answer = {"/who": request.address.encode(), "/large": LARGE}.get(request.path, request.path.encode())
     return Response(status=200, body=answer + request.body)
-
-
-def _find_author(header: str) -> AnnouncedBody:
-    announced = parse_announced(header, ledger_id=CLERK.ledger_id, agency=CLERK.agency)
-    if announced.key != CLERK.signer.public_key:
-        raise VerificationError("this key writes nothing here")
-    return announced
-
-
-@contextlib.contextmanager
-def http_server(answer: Callable[[Request], Awaitable[Response]], proxy: str) -> Iterator[int]:
-    """Run the node's HTTP server in a thread, trusting a proxy; yield its port."""
-    loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
-    application = server.make_application(answer, _find_author, [ip_network(proxy)])
-    runner = loop.run_until_complete(server.start_server(application, listening))
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    try:
-        yield listening.getsockname()[1]
-    finally:
-        asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result(10)
-        loop.call_soon_threadsafe(loop.stop)
-        thread.join()
-        loop.close()
 
 
 @pytest.fixture
@@ -194,18 +166,6 @@ def test_a_header_drop_by_drop_is_cut_off(port: int) -> None:
 def test_a_body_that_never_ends_is_refused(port: int) -> None:
     answer = ask(port, "POST / HTTP/1.1\nHost: x\nContent-Length: 100\n\nhalf")
     assert answer.startswith(b"HTTP/1.1 408")
-
-
-def flood(
-    port: int, address: str, count: int, sent: bytes = b"GET / HTTP/1.1\r\nX-Slow: "
-) -> list[socket.socket]:
-    """Return connections from a single address that have each sent half a request."""
-    made = []
-    for _ in range(count):
-        connection = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(address, 0))
-        connection.sendall(sent)
-        made.append(connection)
-    return made
 
 
 def _is_ended(connection: socket.socket) -> bool:

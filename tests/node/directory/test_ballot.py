@@ -11,9 +11,9 @@ from ledger.governance.roster import signing_text
 from ledger.tlog import note
 from node.directory.ballot import Ballot, load_ballot, save_ballot
 from node.directory.rosters import Rosters, check_following
-from tests.ledger.governance.test_roster import END, names, roster, sign
 from tests.support.agencies import found_agencies
 from tests.support.memory_ledger import key
+from tests.support.roster_versions import END, names, roster, sign
 
 FIRST = roster(names(4))
 DRAFT = roster(names(5), follows=FIRST)

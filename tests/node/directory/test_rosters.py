@@ -13,8 +13,8 @@ import pytest
 from ledger.errors import LedgerError, VerificationError
 from ledger.governance.roster import Roster, parse_roster
 from node.directory.rosters import RIVALS_DIRECTORY, Rosters, SignedRoster, save_roster
-from tests.ledger.governance.test_roster import names, roster, sign
 from tests.support.agencies import found_agencies
+from tests.support.roster_versions import names, roster, sign
 
 
 def call_two_agencies_alike(value: dict[str, Any]) -> None:

@@ -12,8 +12,8 @@ from node.directory.rosters import save_roster
 from node.gossip.clock_check import ASTRAY_S, Clocks
 from pledger.protocol.messages import Request, Response, parse_problem
 from pledger.protocol.submission import Submission
-from tests.node.records.test_retention import keeping_marks
 from tests.support.memory_ledger import HOUR as FIRST_HOUR
+from tests.support.roster_versions import keeping_marks
 from tests.support.virtual_network import Net, Peer, net_of
 
 NOW = 1_700_000_000

@@ -14,7 +14,6 @@ import pytest
 
 from ledger import crypto
 from ledger.errors import StoreError, VerificationError
-from ledger.records.record import Record, make_record
 from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
 from node.store import records
 from node.store.datakeys import KEYS_PER_ROW, SLOT_BITS
@@ -22,29 +21,10 @@ from node.store.losses import Losses
 from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
 from pledger.base.keyfile import read_key_file
 from tests.support.agencies import PASSPHRASE
-from tests.support.canaries import found_in
-from tests.support.memory_ledger import HOUR, record, seed
+from tests.support.canaries import ERASED, KEPT, ON, certificate, found_in
+from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
-
-ERASED, KEPT = "KANAREIKA-7531-90", "KANAREIKA-2468-11"
-SOURCE = "Канарейкина.xlsx, строка 12"
-ON = 7
-"""Days after which an erasure is carried out."""
-
-
-def certificate(pupil: str, number: str, *, salts: str = "") -> Record:
-    """Return a certificate with a unique number and a unique source."""
-    plain = record("certificate", pseudonym=pupil, title="Diploma", document_no=number, date="2026-09-02")
-    return make_record(
-        pseudonym=plain.pseudonym,
-        kind=plain.kind,
-        period=plain.period,
-        fields=plain.fields,
-        basis=plain.basis,
-        salts=(seed(f"owner {number}{salts}")[:16], seed(f"shown {number}{salts}")[:16]),
-        source=f"{SOURCE} {number}",
-    )
 
 
 def numbers_in(data: Path, keys: Path) -> set[str]:

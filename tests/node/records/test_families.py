@@ -16,7 +16,6 @@ from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
 from ledger.records.slip import slip_key
 from pledger.protocol.signed_request import OfFamily, format_request
-from tests.node.store.test_pupil_summaries import SummarySchool
 from tests.support.agencies import mark
 from tests.support.attacks import covers
 from tests.support.memory_ledger import HOUR, record, seed
@@ -35,6 +34,7 @@ from tests.support.school import (
     two_parents,
 )
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
+from tests.support.summary_school import SummarySchool
 
 
 def test_a_slip_is_opened_once_and_its_own_key_does_nothing_else(school: School) -> None:

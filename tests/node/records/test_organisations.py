@@ -12,8 +12,8 @@ from ledger.records.vocabulary import About
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import ask_organisations
 from pledger.protocol.submission import Submission
-from tests.node.records.test_links import show
 from tests.support.agencies import CLUB, SCHOOL, mark
+from tests.support.links import show
 from tests.support.memory_ledger import key
 from tests.support.school import ANNA, Parent, School, parent, school
 from tests.support.staff_requests import Person

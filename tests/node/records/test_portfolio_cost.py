@@ -11,9 +11,9 @@ import pytest
 from node.api import routes
 from node.turns import finish
 from pledger.protocol.messages import Request, Response
-from tests.node.records.test_links import show
 from tests.support.agencies import mark
 from tests.support.family_client import ask_family
+from tests.support.links import show
 from tests.support.procedures import drive
 from tests.support.school import ANNA, SHARED, OfficeStaff, School, new_school, opened, two_parents
 from tests.support.staff_requests import HOUR_MS, NOW_MS

@@ -7,10 +7,10 @@ from datetime import date
 import pytest
 
 from ledger.days import day_of
-from ledger.records.record_types import default_schema_json
 from node.records import retention
-from tests.support.agencies import Agency, mark
+from tests.support.agencies import mark
 from tests.support.memory_ledger import DAY
+from tests.support.roster_versions import keeping_marks
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
@@ -46,14 +46,6 @@ def test_a_clock_that_jumps_ahead_empties_no_node(school: School, parent: Parent
     for hour in range(3):
         school.node.records.enter_journal(last + 900 * MS_PER_DAY + hour * HOUR_MS)
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
-
-
-def keeping_marks(agency: Agency, months: int) -> tuple[bytes, bytes]:
-    """Return the next roster version, which keeps marks for ``months`` months, and its signatures."""
-    record_schema, world = default_schema_json(), agency.world
-    record_schema["kinds"]["subject_result"]["retention_months"] = months
-    world.next_roster({name: f"{name} root" for name in world.roster.agencies}, record_schema=record_schema)
-    return world.roster.raw, world.versions[-1][1]
 
 
 def state_after(school: School, days: range) -> str:

@@ -9,13 +9,11 @@ import pytest
 
 from ledger.origin import Place
 from ledger.records.record import Record
-from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
-from tests.node.records.test_shares import SharingLedger, region
 from tests.support.agencies import mark
+from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import record
 from tests.support.school import Staff
-
-__all__ = ["region"]
+from tests.support.shares import SharingLedger
 
 PHYSICS = mark("anna", "physics", number=4)
 Look = Callable[[], bool]

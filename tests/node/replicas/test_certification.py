@@ -24,11 +24,10 @@ from node.store import logs
 from node.store.logs import COSIGNED_SIZES_MAX, LogStore
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.messages import Request
-from tests.node.store.test_logs import make_leaf
-from tests.node.witness.test_witness import rotate
 from tests.simulator.rereading import Tree
 from tests.support.memory_ledger import HOUR, key
-from tests.support.witness_nodes import NOW_S, WitnessNodes, ledger, names_on
+from tests.support.stored_leaves import make_leaf
+from tests.support.witness_nodes import NOW_S, WitnessNodes, ledger, names_on, rotate
 
 FOUR = ("district", "sport", "centre", "north")
 ORIGIN = "test/district/1"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import random
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
@@ -11,14 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from ledger import codec
 from ledger.errors import Conflict, Malformed, MissingData, StoreError
-from ledger.log.leaf import parse_leaf
 from ledger.tlog import merkle, tiles
 from node.store import logs
 from node.store.connect import open_database
 from node.store.database import Database
 from node.store.logs import LogStore, StoredLeaf
+from tests.support.stored_leaves import make_leaf
 
 LOG = "demo/school/1"
 OTHER = "demo/sport/1"
@@ -53,19 +51,6 @@ def store(place: Path | str) -> Iterator[OpenStore]:
     made = OpenStore(place)
     yield made
     made.database.close()
-
-
-def make_leaf(index: int, side: str = "", *, governance: bool = False) -> StoredLeaf:
-    """Return a leaf. The store reads only the id of the leaf's entry."""
-    header = [1, bytes(32), "school", bytes(32), index, 0, 4, hashlib.sha256(side.encode()).digest()]
-    raw = codec.encode([1, bytes(32), index, codec.encode(header), bytes(64), []])
-    return StoredLeaf(
-        index=index,
-        leaf=raw,
-        leaf_hash=merkle.leaf_hash(raw),
-        entry_id=parse_leaf(raw).header.entry_id,
-        governance=governance,
-    )
 
 
 def entry_id(index: int, side: str = "") -> bytes:

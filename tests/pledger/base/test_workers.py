@@ -11,7 +11,9 @@ import pytest
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.fast_path import judge_plain_leaves
 from pledger.base import workers
-from tests.ledger.verify.test_fast_path import RAWS
+from tests.support.big_log import OPENED, plain_log
+
+RAWS = plain_log(30).leaves[OPENED:]
 
 
 def test_bundles_get_the_verdict_of_one_thread() -> None:

@@ -27,10 +27,11 @@ from ledger.verify.report import Report
 from pledger.dossier.addresses import open_source
 from pledger.dossier.publishing import Publication, publish
 from pledger.dossier.sources import branches_in
-from tests.ledger.verify.test_agency import Files, evidence_of, tree
 from tests.support.big_log import fill
 from tests.support.forked_logs import cut, forked, reopened, work
-from tests.support.memory_ledger import MemorySource, World
+from tests.support.ledger_files import evidence_of, tree
+from tests.support.memory_ledger import Files, MemorySource, World
+from tests.support.web_pages import SilentFileServer
 
 AGENCY = "sport"
 
@@ -325,8 +326,3 @@ def test_a_plain_web_server_serves_a_published_tree(tmp_path: Path) -> None:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         assert judged(grown(800), f"http://127.0.0.1:{server.server_port}").verdict == "verified"
         server.shutdown()
-
-
-class SilentFileServer(http.server.SimpleHTTPRequestHandler):
-    def log_message(self, *_: object) -> None:
-        """Say nothing."""

@@ -7,8 +7,8 @@ from dataclasses import replace
 from pledger.imports.questions import Answers
 from pledger.imports.reader import read_sheets
 from pledger.imports.reading import Reading, read_file
-from tests.pledger.imports.test_reading import school_of
 from tests.support.list_files import judge
+from tests.support.list_vectors import school_of
 
 FACTS = {("term", ""): "q1", ("school_year", ""): "2026/2027", ("scale", ""): "ru5"}
 

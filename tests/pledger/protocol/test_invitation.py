@@ -7,7 +7,7 @@ import pytest
 from ledger.errors import Malformed, VerificationError
 from pledger.protocol.check_code import CODE_BYTES, format_code, parse_code
 from pledger.protocol.invitation import invitation_to, is_invitation, parse_invitation
-from tests.ledger.governance.test_roster import names, roster
+from tests.support.roster_versions import names, roster
 
 FIRST = roster(names(1))
 SECOND = roster(names(3), follows=FIRST)

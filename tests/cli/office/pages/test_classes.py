@@ -7,10 +7,9 @@ from datetime import date
 import pytest
 
 from cli.office.web.state import Office
-from tests.cli.office.pages.test_pupils import ALENA, TIHON, award
 from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
-from tests.support.office_pages import open_class, open_pupil, press_record
+from tests.support.office_pages import ALENA, TIHON, award, open_class, open_pupil, press_record
 from tests.support.pupil_changes import join, leave
 
 VARVARA = "Выдумкина Варвара"

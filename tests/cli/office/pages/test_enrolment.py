@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cli.office.pages.test_pupils import ALENA, TIHON
 from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
-from tests.support.office_pages import open_class
+from tests.support.office_pages import ALENA, TIHON, open_class
 
 ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}

@@ -13,10 +13,10 @@ from cli.office.pages import signed as signed_lists
 from cli.office.pages import verify as check
 from cli.office.parts.entries import all_signed
 from pledger.errors import CellProblem, ListMalformed
-from tests.cli.office.pages.test_imports import FACTS, answer, choose, choose_class, read
 from tests.support.clerks import Computer
 from tests.support.list_files import archive, book
 from tests.support.office_client import OfficeClient
+from tests.support.office_imports import FACTS, answer, choose, choose_class, read
 from tests.support.office_pages import open_class
 
 pytestmark = pytest.mark.slow

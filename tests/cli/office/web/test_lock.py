@@ -16,11 +16,10 @@ from cli.office.web.routes import Route
 from cli.office.web.state import Office
 from ledger.crypto import SigningKey
 from pledger.workspace.store.folder import WorkspaceFolder, open_workspace
-from tests.cli.office.pages.test_pupils import AWARD, TIHON
 from tests.support.clerks import Computer
 from tests.support.memory_ledger import World, key
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_pages import new_record
+from tests.support.office_pages import AWARD, TIHON, new_record
 from tests.support.staff_workspace import PASSPHRASE, connected
 
 NOTHING_DONE = "so nothing was done"

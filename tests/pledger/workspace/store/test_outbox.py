@@ -28,10 +28,10 @@ from pledger.workspace.store.outbox import (
     refused,
 )
 from pledger.workspace.sync.delivery import Delivery, send_waiting, sign_records
-from tests.ledger.records.test_portfolio import withdrawal
-from tests.pledger.workspace.store.test_register import change, enrolment, pupil
 from tests.support.damaged_bytes import flipped, truncated
 from tests.support.memory_ledger import Log, World, key, record, seed
+from tests.support.portfolios import withdrawal
+from tests.support.register_pupils import change, enrolment, pupil
 from tests.support.staff_workspace import (
     AGENCY,
     Answer,

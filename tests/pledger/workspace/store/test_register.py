@@ -9,28 +9,12 @@ import pytest
 
 from ledger.errors import Conflict, Malformed
 from pledger.errors import DamagedWorkspace
-from pledger.workspace.model.pupil import Change, Movement, Pupil
+from pledger.workspace.model.pupil import Movement
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.register import Register, read_register, write_register
 from tests.support.memory_ledger import key, portfolio_of, seed
+from tests.support.register_pupils import NAMES, change, enrolment, pupil
 from tests.support.staff_workspace import store_in
-
-NAMES = ("Сказкина Алёна", "Небывалов Тихон")
-
-
-def enrolment(number: int = 0, class_name: str = "7а", **facts: str) -> Movement:
-    """Return an enrolment as the register keeps it."""
-    return Movement(record=seed(f"enrolment {number}"), facts={"class": class_name, **facts})
-
-
-def pupil(number: int = 0, class_name: str = "7а", **changes: object) -> Pupil:
-    fields = {
-        "local_id": f"7a-{number:02}",
-        "pseudonym": portfolio_of(f"pupil {number}"),
-        "name": NAMES[number % 2],
-        "movements": (enrolment(number, class_name),),
-    }
-    return Pupil(**(fields | changes))
 
 
 def register(count: int = 2) -> Register:
@@ -65,12 +49,6 @@ def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
     write_register(SealedStore(store.path, key("stranger")), register())
     with pytest.raises(DamagedWorkspace):
         read_register(store)
-
-
-def change(of: Pupil, before: Movement | None = None, after: Movement | None = None) -> Change:
-    named = after or before
-    assert named is not None
-    return Change(record=named.record, pupil=replace(of, movements=()), before=before, after=after)
 
 
 def test_a_withdrawn_enrolment_restores_the_state_before_it() -> None:

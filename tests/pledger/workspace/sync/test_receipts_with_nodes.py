@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,91 +10,13 @@ import pytest
 
 from ledger.records.credential import parse_award
 from node.admin.grants import open_agency
-from node.service.agency_files import AgencyFiles
-from tests.support.agencies import Agency, Nodes, RunningNode, ServedNode, found_agencies, wait_for
-from tests.support.clerks import Clerk, clerk_of, exchange, grant
+from tests.support.agencies import Nodes, found_agencies, wait_for
+from tests.support.clerks import Clerk, exchange, grant
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import answer_to, grant_by_command, write_secret
+from tests.support.town import AWARD, NAMES, Town
 
 pytestmark = pytest.mark.slow
-
-NAMES = ("centre", "district", "sport")
-AWARD = ("contest_award", "title=VSOSH-GEO", "level=school", "result=Gold", "date=2024-11-14")
-
-
-@dataclass
-class Town:
-    """Agencies, their running nodes, and the district's clerks."""
-
-    folder: Path
-    agencies: dict[str, Agency]
-    nodes: Nodes
-    running: dict[str, RunningNode | ServedNode] = field(default_factory=dict)
-
-    @property
-    def district(self) -> Agency:
-        return self.agencies["district"]
-
-    def start(self, *names: str) -> None:
-        """Start the nodes of these agencies in this process."""
-        for name in names:
-            self.running[name] = self.nodes.serve(self.agencies[name])
-
-    def stop(self, *names: str) -> None:
-        for name in names:
-            self.running.pop(name).stop()
-
-    def sizes(self, at: str) -> tuple[int, int]:
-        """Return size and certified size of the district's log, as a node shows them."""
-        logs = {node["origin"].split("/")[1]: node for node in self.running[at].status()["logs"]}
-        return logs["district"]["size"], logs["district"]["certified_size"]
-
-    def wait_sequencing(self) -> None:
-        wait_for(lambda: self.running["district"].status()["is_sequencing"], "the answers of the others")
-
-    def wait_certified(self, at: Iterable[str] = ("district",)) -> None:
-        """Wait until the district's whole log is certified. The node may add entries meanwhile."""
-
-        def is_certified() -> bool:
-            size = self.log_size()
-            return all(self.sizes(name) == (size, size) for name in at)
-
-        wait_for(is_certified, "the cosignatures")
-
-    def log_size(self) -> int:
-        """Return the size of the district's log, with leaves that are not published yet."""
-        with AgencyFiles(self.district.config()) as files:
-            return files.state.size
-
-    def clerk(self, name: str) -> Clerk:
-        return clerk_of(self.district, self.folder / name, name)
-
-    def back_up(self) -> None:
-        """Copy the databases and the rollback guard of the district's stopped node."""
-        shutil.copytree(self.district.config().data, self.folder / "backup")
-
-    def restore(self) -> None:
-        shutil.rmtree(self.district.config().data)
-        shutil.copytree(self.folder / "backup", self.district.config().data)
-
-    @contextmanager
-    def losing(self) -> Iterator[None]:
-        """Let the district's node lose the entries of the block, which no other node has seen."""
-        self.stop("district")
-        self.back_up()
-        self.start("district")
-        self.wait_sequencing()
-        self.stop("centre", "sport")
-        yield
-        self.stop("district")
-        self.restore()
-        self.start(*NAMES)
-        self.wait_sequencing()
-
-    def times_recorded(self, clerk: Clerk) -> dict[str, int]:
-        """Return how many entries of a clerk the log has, and how many entries in all."""
-        rows = clerk.ask("log", "--last", "1000")["entries"]
-        return {"private": sum(row["author"] == clerk.key for row in rows), "all": len(rows)}
 
 
 @pytest.fixture

@@ -1,0 +1,10 @@
+"""Types digits as keyboards of other scripts do."""
+
+from __future__ import annotations
+
+KEYBOARDS = {"Arabic": "٠١٢٣٤٥٦٧٨٩", "Persian": "۰۱۲۳۴۵۶۷۸۹", "wide": "０１２３４５６７８９"}
+
+
+def on_keyboard(text: str, keyboard: str = "Persian") -> str:
+    """Return a text with the digits of another keyboard."""
+    return text.translate(str.maketrans("0123456789", KEYBOARDS[keyboard]))

@@ -1,0 +1,20 @@
+"""The program's sentences, and the modules that speak only to operators."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+
+from tools import texts
+
+OF_OPERATORS = re.compile(
+    "cli/(commands/(agency|backup|demo|era|export|node|repair|roster|verify)"
+    "|terminal/(agency_prompts|fork_verdict|roster_text))[.]py"
+)
+"""What these print stays English, beside their errors and help: no member of staff reads it."""
+
+
+@cache
+def sentences() -> set[str]:
+    """Return all sentences that people read."""
+    return {form for said in texts.said() for form in (said.text, said.plural) if form}
