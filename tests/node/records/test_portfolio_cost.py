@@ -15,9 +15,9 @@ from node.api import routes
 from node.records import organisations
 from node.turns import finish
 from pledger.protocol.messages import Request, Response
-from tests.node.records.test_links import show
 from tests.support.agencies import CLUB, mark
 from tests.support.family_client import ask_family
+from tests.support.links import show
 from tests.support.procedures import drive
 from tests.support.school import (
     ANNA,
