@@ -24,7 +24,7 @@ def page_of(worker: Worker, number: str) -> Answer:
         return page_about(error, remarks=work.remarks)
     answer = work.result.result()
     if isinstance(answer, Page):
-        return page(answer.template, remarks=work.remarks, **answer.values)
+        return Page(template=answer.template, values={"remarks": work.remarks, **answer.values})
     return answer
 
 
