@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
+from cli.office.pages.pupils import NOTHING
+from cli.office.web.answers import GoTo
 from ledger.records.record_types import school_year
 from pledger.protocol.messages import ProblemAnswer
 from tests.support.clerks import AWARD_FIELDS, RESULTS, Clerk
@@ -143,3 +146,35 @@ def test_erased_marks_are_hidden_in_the_office_and_not_called_missing(clerk: Cle
     client.follow("Class 7а")
     assert "Алгебра" in client.text and "a mark is missing" not in client.text
     client.close()
+
+
+def test_a_page_that_is_older_than_the_end_of_an_objection_asks_again(
+    clerk: Clerk, office: OfficeClient, slip: HeldSlip
+) -> None:
+    office.get("classes")
+    office.follow("Show")
+    [act] = [record["record"] for record in slip.ask("see")["records"] if record["kind"] == "objection"]
+    slip.ask("withdraw", {"record": act})
+    clerk.type("outbox", "send")
+    office.press("Correct it: 4")
+    assert office.status == 200 and any("wrong" in form.names for form in office.page.forms)
+
+
+@pytest.mark.parametrize("wrong", ["value", "fields"])
+def test_a_record_that_is_erased_while_its_correction_waits_for_the_worker_is_not_shown(
+    clerk: Clerk, office: OfficeClient, slip: HeldSlip, wrong: str
+) -> None:
+    """The pages keep their view of the workspace while a job runs, so the screen still finds the record."""
+    office.get("classes")
+    office.follow("Show")
+    if wrong == "fields":
+        office.press("Check it", wrong=wrong)
+    erased = threading.Event()
+    office.office.worker.begin("Sending", lambda work: GoTo("classes" if erased.wait() else ""))
+    office.is_patient = False
+    office.press("Check it", **{"value" if wrong == "value" else "field-value": "3"})
+    slip.ask("erase", {"kinds": ["subject_result"], "period": ""})
+    clerk.type("outbox", "send")
+    erased.set()
+    correction = office.office.worker.all[int(office.url.rpartition("/")[2])]
+    assert correction.result.result() is NOTHING
