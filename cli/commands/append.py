@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 
 import click
 
@@ -13,17 +12,15 @@ from cli.terminal import output
 from cli.terminal.fields import ask_draft, ask_kind, ask_pupil, kind_named
 from cli.terminal.options import (
     again_option,
+    cells_argument,
     command,
     confirm_option,
-    home_option,
     left_option,
     offline_option,
-    passphrase_option,
-    take_assignments,
 )
 from cli.terminal.own_node import await_own_node
 from cli.terminal.plans import known_parts, waiting_text
-from cli.terminal.prompts import confirmed_by_person, open_session
+from cli.terminal.prompts import confirmed_by_person, with_session
 from cli.terminal.results import answer_of
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Draft
@@ -41,41 +38,37 @@ from pledger.workspace.sync.session import Session
     'pledger append volunteering --pupil p1 title="River clean-up" hours=12 date=2026-10-03',
 )
 @click.argument("kind_name", metavar="KIND", default="")
-@click.argument("assignments", metavar="FIELD=VALUE...", nargs=-1)
+@cells_argument(required=False)
 @click.option("--pupil", metavar="LOCAL_ID", default="", help="The pupil's local id in the class register.")
 @again_option
 @left_option
 @confirm_option
 @offline_option
-@home_option
-@passphrase_option
+@with_session
 def append_command(
+    session: Session,
     kind_name: str,
-    assignments: tuple[str, ...],
+    cells: Mapping[str, str],
     pupil: str,
     again: bool,
     left: tuple[str, ...],
     confirmed: tuple[str, ...],
     offline: bool,
-    home: Path,
-    passphrase_file: Path | None,
 ) -> None:
     """Record one fact about one pupil.
 
     pledger kinds lists the kinds and their fields, and pledger pupils the local ids. In a terminal the
     command asks for what is missing.
     """
-    cells = take_assignments(assignments)
-    with open_session(home, passphrase_file) as session:
-        draft = _draft(session, kind_name, clean(pupil), cells)
-        confirmed += (PUPIL_LEFT,) if draft.local_id in left else ()
-        if not offline:
-            await_own_node(session.workspace)
-        check = partial(make_plan, session, [draft], offline=offline, again=again)
-        plan = check(confirmed=confirmed)
-        if answered := confirmed_by_person(plan.problems, LINE_DOUBTS):
-            plan = check(confirmed={*confirmed, *answered})
-        recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
+    draft = _draft(session, kind_name, clean(pupil), cells)
+    confirmed += (PUPIL_LEFT,) if draft.local_id in left else ()
+    if not offline:
+        await_own_node(session.workspace)
+    check = partial(make_plan, session, [draft], offline=offline, again=again)
+    plan = check(confirmed=confirmed)
+    if answered := confirmed_by_person(plan.problems, LINE_DOUBTS):
+        plan = check(confirmed={*confirmed, *answered})
+    recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
     answer = answer_of(recording)
     parts = (*known_parts(plan), *([waiting_text(plan)] if plan.waiting else []), *answer.parts)
     output.show_answer(replace(answer, parts=parts), kind=draft.kind)

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import click
 
 from cli.terminal import output
-from cli.terminal.options import command, home_option, passphrase_option
-from cli.terminal.prompts import open_session
+from cli.terminal.options import command
+from cli.terminal.prompts import with_session
 from pledger.i18n import say
 from pledger.workspace.recording.subjects import add_marks, add_subject, remove_from_list
 from pledger.workspace.store.subjects import read_lists
+from pledger.workspace.sync.session import Session
 
 
 @command(
@@ -22,23 +21,21 @@ from pledger.workspace.store.subjects import read_lists
 @click.option("--remove", multiple=True, metavar="SUBJECT", help="Remove a subject. Signed marks stay.")
 @click.option("--add-mark", multiple=True, metavar="MARK", help="Add a mark to the school's own scale.")
 @click.option("--remove-mark", multiple=True, metavar="MARK", help="Remove a mark from that scale.")
-@home_option
-@passphrase_option
+@with_session
 def subjects_command(
+    session: Session,
     add: tuple[str, ...],
     apart: bool,
     remove: tuple[str, ...],
     add_mark: tuple[str, ...],
     remove_mark: tuple[str, ...],
-    home: Path,
-    passphrase_file: Path | None,
 ) -> None:
     """List or change the school's subjects and own marks.
 
     A subject has one spelling, and joins the list with its first mark. A mark with scale=own must be listed
     first. Colleagues get the lists too.
     """
-    with open_session(home, passphrase_file) as session, session.store.writing():
+    with session.store.writing():
         for text in remove:
             remove_from_list(session, "subject_title", text)
         for text in remove_mark:
