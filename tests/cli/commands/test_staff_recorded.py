@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.commands import staff as staff_command
+from cli.commands import registrar as registrar_commands
 from cli.terminal.options import now
 from tests.support.agencies import Nodes, wait_for
 from tests.support.operator_commands import accept, ask, founded, grant_by_command
@@ -40,7 +40,7 @@ def test_the_registrar_hears_which_schools_have_recorded(
     }
     assert (tmp_path / "now.csv").read_text().splitlines()[1] == "school-1,recorded,4,0"
     later = now() + datetime.timedelta(60)
-    monkeypatch.setattr(staff_command, "now", lambda: later)
+    monkeypatch.setattr(registrar_commands, "now", lambda: later)
     assert states(later.date(), today, "later.csv")["school-1"] == ("nothing yet", 0, 4)
 
 
@@ -50,4 +50,4 @@ def test_the_registrar_hears_which_schools_have_recorded(
 def test_a_school_with_half_its_earlier_records_has_recorded_in_part(
     count: int, before: int, state: str
 ) -> None:
-    assert staff_command._state(count, before) == state
+    assert registrar_commands._state(count, before) == state

@@ -1,0 +1,149 @@
+"""``pledger staff lost``: lists the steps after a forgotten passphrase or a stolen computer.
+
+Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
+The key is revoked forever, and a new key is granted. Entries from before the loss stay valid; entries after a
+certain place in the log are marked as suspect. A colleague's computer gives back names and records.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from pathlib import Path
+
+import click
+
+from cli.terminal import output
+from cli.terminal.answer import Table
+from cli.terminal.options import (
+    HEX32,
+    ISO_DATE,
+    command,
+    home_option,
+)
+from ledger.errors import LedgerError
+from pledger.errors import Usage
+from pledger.i18n import headings, say, say_word, translated
+from pledger.workspace.store.folder import (
+    Settings,
+    WorkspaceFolder,
+    open_workspace,
+    put_aside,
+)
+from pledger.workspace.store.outbox import count_unsent
+from pledger.workspace.sync.lost_key import SuspectEntries, find_suspect_entries
+
+
+@command(
+    "lost",
+    "pledger staff lost",
+    "pledger staff lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
+)
+@click.option("--key", type=HEX32, help="The lost public key, if it is not that of this workspace.")
+@click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
+@click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
+@home_option
+def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool, home: Path) -> None:
+    """Say what to do when a passphrase is forgotten or a computer with a key is gone.
+
+    It needs no passphrase. With --since it asks the node from which place in the log the key's entries are
+    suspect.
+    """
+    workspace = open_workspace(home)
+    own_key = workspace.public_key()
+    lost = key or own_key
+    if set_aside and lost != own_key:
+        raise Usage("{home} does not contain the lost key, so it was not archived", home)
+    written = _find_entries_of(workspace, lost, since) if since else None
+    suspect = f"{written.start.era}:{written.start.index}" if written else ""
+    unsent = count_unsent(workspace.database_path) if lost == own_key else None
+    kept = put_aside(workspace) if set_aside else None
+    steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
+    output.show(
+        {
+            "key": lost.hex(),
+            "suspect_from": suspect or None,
+            "written_since": written.count if written else None,
+            "unsent": unsent,
+            "set_aside": str(kept) if kept else None,
+            "steps": [{"who": who, "what": what, "type": typed} for who, what, typed in steps],
+        },
+        say("lost key  {key}", lost.hex()),
+        *(
+            [
+                say(
+                    "since that day the key wrote {count} entry; they stay valid and are marked",
+                    written.count,
+                    plural="since that day the key wrote {count} entries; they stay valid and are marked",
+                )
+            ]
+            if written
+            else []
+        ),
+        *(
+            [
+                say(
+                    "{count} entry was not accepted yet; only this key can open it",
+                    unsent,
+                    plural="{count} entries were not accepted yet; only this key can open them",
+                )
+            ]
+            if unsent
+            else []
+        ),
+        *([say("archived in {path}", kept)] if kept else []),
+        Table(
+            columns=headings(["who", "what", "command"]),
+            rows=[(say_word("who", who), what, typed) for who, what, typed in steps],
+        ),
+    )
+
+
+def _find_entries_of(workspace: WorkspaceFolder, lost: bytes, since: datetime.date) -> SuspectEntries | None:
+    """Read the node's public log to find the entries of the lost key.
+
+    Return None if the log cannot be read. The registrar can find the place later.
+    """
+    try:
+        with output.progress() as progress:
+            return find_suspect_entries(workspace.target(), lost, since, progress)
+    except LedgerError as error:
+        output.remark(
+            say("the log could not be read, so the place is not known: {problem}", translated(str(error)))
+        )
+        return None
+
+
+def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
+    """Return the steps after the loss of a staff key: who acts, the task, and the command to type."""
+    unit = f"{'--issuer' if settings.is_issuer else '--school'} {settings.unit}"
+    return (
+        (
+            "registrar",
+            say("revokes the key at once"),
+            f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
+        ),
+        ("you", say("make a new key, on a clean computer"), f"pledger join INVITATION {unit}"),
+        ("registrar", say("grants the new key"), "pledger admit CODE"),
+        (
+            "colleague",
+            say(
+                "gives names and records to the new key: in pledger office under Settings, Colleagues, Add a "
+                "colleague"
+            ),
+            "pledger office",
+        ),
+        (
+            "you",
+            say("add that colleague too, on the same page, and load the colleague's lists"),
+            "pledger office",
+        ),
+        (
+            "you",
+            say("import the unsent lists again; existing records do not change"),
+            "pledger import LIST --again ...",
+        ),
+    )
+
+
+COMMANDS = [lost_command]

@@ -1,0 +1,451 @@
+"""The registrar's commands of ``pledger staff``: grant, renew, revoke, list and recorded.
+
+``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
+
+The command reads only the public log, and opens no record of a child. An entry shows the author's key and the
+number of records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So
+the result is an estimate, and says nothing about a pupil, class or mark.
+
+This module is loaded with the whole group. The commands import ``node.admin`` when they run, so that the
+commands of staff load no server code.
+"""
+
+from __future__ import annotations
+
+import csv
+import datetime
+import io
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.answer import Part, Table
+from cli.terminal.options import (
+    FILE,
+    FOLDER,
+    HEX32,
+    ISO_DATE,
+    LOG_PLACE,
+    Decorated,
+    about_options,
+    command,
+    default_directory,
+    home_option,
+    now,
+    passphrase_option,
+    unit_of,
+    unit_options,
+    yes_option,
+)
+from cli.terminal.prompts import (
+    check_wanted,
+    open_session,
+)
+from ledger.crypto import SigningKey
+from ledger.days import day_of
+from ledger.errors import LedgerError
+from ledger.governance.authorization import Authority
+from ledger.governance.events import Grant
+from ledger.origin import Place
+from ledger.records.entry import RECORDS_PUBLIC_MAX
+from ledger.records.vocabulary import Scope
+from ledger.sentence import Sentence
+from pledger.base.files import create_file
+from pledger.errors import Usage
+from pledger.i18n import headings, say, translated
+from pledger.workspace.store.folder import (
+    open_workspace,
+)
+from pledger.workspace.sync.public_log import authority_at
+
+if TYPE_CHECKING:
+    from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant
+    from node.admin.renewal import RenewalPlan
+
+
+def agency_options(function: Decorated) -> Decorated:
+    """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
+    directory = click.Path(path_type=Path, file_okay=False, exists=True)
+    for option in (
+        click.option("--node", "url", metavar="URL", help="The node, if not at the URL in node.toml."),
+        click.option("--agency-dir", type=directory, default=default_directory, help="The agency directory."),
+    ):
+        function = option(function)
+    return function
+
+
+@command(
+    "grant",
+    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --kinds all --from "
+    "2026-09-01 --until LAST_DAY",
+)
+@click.argument("key", type=HEX32)
+@click.option("--role", required=True, help="A role in the record schema, such as clerk.")
+@unit_options
+@about_options
+@click.option(
+    "--kinds",
+    required=True,
+    help="Kinds, separated by commas; or all that the role may read or write; or none, to confirm only.",
+)
+@click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
+@click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
+@agency_options
+@passphrase_option
+def grant_command(
+    key: bytes,
+    role: str,
+    school: str | None,
+    issuer: str | None,
+    title: str | None,
+    town: str | None,
+    telephone: str | None,
+    kinds: str,
+    valid_from: datetime.date,
+    valid_until: datetime.date,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Let the staff KEY write some kinds in one role for a school or issuer, from one day to another.
+
+    The key of a school writes in that school's portfolios. The key of an issuer, such as an examination
+    office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
+    it as a salted commitment only.
+    """
+    from node.admin.grants import (
+        changed_about,
+        count_people,
+        grant_key,
+        open_agency,
+        registered_about,
+        scope_for,
+    )
+
+    if valid_from > valid_until:
+        raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
+    agency = open_agency(agency_dir, url)
+    unit, is_issuer = unit_of(school, issuer)
+    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
+    registrar = _unlock_registrar(agency, passphrase_file)
+    about = changed_about(registered_about(agency.outbox(registrar), unit), title, town, telephone)
+    scope = replace(scope, about=about)
+    sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
+    value = {"key": key.hex(), "role": role, "unit": unit, "is_issuer": is_issuer, "kinds": list(scope.kinds)}
+    value |= {
+        "from": valid_from.isoformat(),
+        "until": valid_until.isoformat(),
+        "about": about and asdict(about),
+    }
+    line = say(
+        "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
+        role,
+        unit,
+        len(scope.kinds),
+        valid_from,
+        valid_until,
+        plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
+    )
+    _show_sent(agency, sent, value, line)
+    if count_people(agency.outbox(registrar), unit) == 1:
+        _advise_second_key(unit)
+
+
+def _advise_second_key(unit: str) -> None:
+    output.remark(
+        say(
+            "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
+            "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
+            "key, for example to the head teacher (--kinds none)",
+            unit,
+        )
+    )
+
+
+@command("renew", "pledger staff renew --until LAST_DAY")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--until", type=ISO_DATE, required=True, help="Last day.")
+@yes_option
+@agency_options
+@passphrase_option
+def renew_command(
+    school: str | None,
+    until: datetime.date,
+    yes: bool,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Renew all grants of a school or of the agency, with the same roles and kinds.
+
+    Of a key's grants at a school, those that end last are renewed. Revoked keys are left out, and so are void
+    grants, and grants that ended more than 30 days ago. First revoke the keys of staff who have left.
+    """
+    from cli.terminal.agency_prompts import warn_of_ending_rights
+    from node.admin.grants import grant_keys, open_agency
+    from node.admin.renewal import known_grants, plan_renewal, unread_keys
+
+    today = now().date()
+    if until < today:
+        raise Usage("--until {day} is in the past", until)
+    agency = open_agency(agency_dir, url)
+    registrar, scopes = _unlock_with_scopes(agency, passphrase_file)
+    with output.progress() as progress:
+        authority = authority_at(agency.target.url, agency.target, progress)
+    grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
+    if school and not grants:
+        raise Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(school))
+    plan = plan_renewal(grants, today, until)
+    if plan.due:
+        rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
+        table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
+        check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
+    renewed = [replace(grant, first_day=max(today, grant.first_day), last_day=until) for grant in plan.due]
+    for start in range(0, len(renewed), RECORDS_PUBLIC_MAX):
+        sent = grant_keys(agency, registrar, renewed[start : start + RECORDS_PUBLIC_MAX], now())
+        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        sent.index()
+    _show_renewed(plan, unread_keys(authority, scopes, today, until), until)
+    warn_of_ending_rights(agency.path, today)
+
+
+def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date) -> None:
+    """Show the number of renewed grants, and each grant that was not renewed, with the reason."""
+
+    def value_of(grant: StaffGrant) -> dict[str, Any]:
+        scope = grant.scope
+        return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
+
+    no_content = say("another registrar granted it, and your passphrase does not open the node's keys")
+    left_out = [
+        *(value_of(grant) | {"why": translated(why)} for grant, why in plan.left_out),
+        *({"key": key.hex(), "school": None, "role": None, "why": no_content} for key in unread),
+    ]
+    rows = [(row["key"], row["school"] or "", row["role"] or "", row["why"]) for row in left_out]
+    table = Table(columns=headings(["key", "school", "role", "reason"]), rows=rows)
+    heading = say("Not renewed. If these rights are still needed: pledger staff grant")
+    output.show(
+        {"until": until.isoformat(), "renewed": list(map(value_of, plan.due)), "left_out": left_out},
+        say("grants renewed until {day}: {grants}", until, len(plan.due)),
+        *(list[Part]([heading, table]) if rows else []),
+    )
+
+
+@command("revoke", "pledger staff revoke KEY")
+@click.argument("key", type=HEX32)
+@click.option("--suspect-from", type=LOG_PLACE, help="Entries of the key from here on are marked suspect.")
+@agency_options
+@passphrase_option
+def revoke_command(
+    key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
+) -> None:
+    """Revoke the staff KEY. Its earlier records stay valid; a revoked key is never granted again."""
+    from node.admin.grants import open_agency, revoke_key
+
+    agency = open_agency(agency_dir, url)
+    sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
+    suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
+    value = {"key": key.hex(), "suspect_from": suspect}
+    line = (
+        say("revoked")
+        if suspect is None
+        else say("revoked; its entries from {suspect} on are marked suspect", suspect)
+    )
+    _show_sent(agency, sent, value, line)
+
+
+def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
+    from cli.terminal.agency_prompts import node_passphrase
+
+    return agency.unlock(node_passphrase(agency.path, passphrase_file))
+
+
+def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], line: str) -> None:
+    """Show where the log has a grant or revocation; else raise the error that stopped it."""
+    from cli.terminal.agency_prompts import warn_of_ending_rights
+
+    output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+    index = sent.index()
+    output.show(
+        {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
+        say("{line}; entry at index {index}", line, index),
+    )
+    warn_of_ending_rights(agency.path, now().date())
+
+
+@command("list", "pledger staff list")
+@click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
+@click.option("--node", "url", metavar="URL", help="Another URL of the node.")
+@home_option
+@passphrase_option
+def list_command(agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None) -> None:
+    """Show who was granted and revoked, from the agency's public log (checked as it is read).
+
+    School and role need the passphrase. Staff see them only for the rights in force at their school.
+    """
+    if agency_dir:
+        from node.admin.grants import open_agency
+
+        agency = open_agency(agency_dir, url)
+        target, find_roles = agency.target, partial(_roles_of_registrar, agency)
+    else:
+        target, find_roles = open_workspace(home).target(), partial(_roles_at_school, home)
+    with output.progress() as progress:
+        authority = authority_at(url or target.url, target, progress)
+    try:
+        role_of = find_roles(passphrase_file) if authority.grants else _no_role
+    except LedgerError as error:
+        output.remark(say("school and role are not shown: {problem}", translated(str(error))))
+        role_of = _no_role
+    if agency_dir:
+        from node.admin.renewal import ending_warnings
+
+        output.remark(*ending_warnings(authority, now().date()))
+    rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
+    rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
+    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
+    table_rows = [["" if cell is None else cell for cell in row] for row in rows]
+    output.show(
+        {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
+        Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
+        if rows
+        else say("{agency} has not granted any keys yet: pledger invite", target.agency),
+    )
+
+
+RoleOf = Callable[[Grant], tuple[str | None, str | None]]
+"""Returns the school and the role of a grant, as far as the user can know them."""
+
+
+def _no_role(_: Grant) -> tuple[None, None]:
+    return None, None
+
+
+def _roles_of_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> RoleOf:
+    """Read school and role of the agency's grants."""
+    _, scopes = _unlock_with_scopes(agency, passphrase_file)
+    roles = {commitment: (scope.unit, scope.role) for commitment, scope in scopes.items()}
+    return lambda grant: roles.get(grant.scope, (None, None))
+
+
+def _unlock_with_scopes(
+    agency: AgencyDirectory, passphrase_file: Path | None
+) -> tuple[SigningKey, Mapping[bytes, Scope]]:
+    """Return the registrar's key, and the content of the agency's grants by hash."""
+    from cli.terminal.agency_prompts import node_passphrase
+    from node.admin.renewal import read_scopes
+
+    passphrase = node_passphrase(agency.path, passphrase_file)
+    registrar = agency.unlock(passphrase)
+    return registrar, read_scopes(agency, registrar, passphrase)
+
+
+def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
+    """Ask the node for school and role of the rights at the own school.
+
+    The answer names a grant only by key and last day, so grants that share both show all their roles.
+    """
+    with open_session(home, passphrase_file, exchanges=False) as session:
+        rights = session.colleagues()
+
+    def role_of(grant: Grant) -> tuple[str | None, str | None]:
+        """Return the schools and the roles of the rights that fit a grant."""
+        fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
+        units = ", ".join(sorted({right.unit for right in fitting}))
+        roles = ", ".join(sorted({right.role for right in fitting}))
+        return units or None, roles or None
+
+    return role_of
+
+
+def _grant_rows(authority: Authority, key: bytes, role_of: RoleOf) -> list[list[object]]:
+    revoked = authority.revoked.get(key)
+    return [
+        [
+            key.hex(),
+            *role_of(granted.grant),
+            day_of(granted.grant.valid_from).isoformat(),
+            day_of(granted.grant.valid_until).isoformat(),
+            f"{granted.place.era}:{granted.place.index}",
+            None if revoked is None else f"{revoked.era}:{revoked.index}",
+        ]
+        for granted in authority.grants[key]
+    ]
+
+
+def _revoked_row(authority: Authority, key: bytes) -> list[object]:
+    """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
+    place in the log."""
+    place = authority.revoked[key]
+    return [key.hex(), None, None, None, None, None, f"{place.era}:{place.index}"]
+
+
+RECORDED_FROM = 0.75
+"""Share of the earlier number of records from which a school counts as done. It is below 1 because the
+numbers are rounded."""
+COLUMNS = ("school", "state", "records", "records_before")
+
+
+@command("recorded", "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv")
+@click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
+@click.option(
+    "--like",
+    type=ISO_DATE,
+    required=True,
+    help="First day of a period of the same length in an earlier term.",
+)
+@click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
+@agency_options
+@passphrase_option
+def recorded_command(
+    since: datetime.date,
+    like: datetime.date,
+    target: Path,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Say which schools have recorded their marks, by the number of records that their keys have signed."""
+    from node.admin.grants import count_records, open_agency
+
+    today = now().date()
+    if not like < since <= today:
+        raise Usage(
+            "--like {earlier} must be before --since {first}, which must not be after today", like, since
+        )
+    agency = open_agency(agency_dir, url)
+    registrar = _unlock_registrar(agency, passphrase_file)
+    with output.progress() as progress:
+        counts = count_records(agency, registrar, (since, like), (today - since).days + 1, progress)
+    rows = [
+        [unit, _state(count[since], count[like]), count[since], count[like]] for unit, count in counts.items()
+    ]
+    text = io.StringIO()
+    csv.writer(text).writerows([COLUMNS, *rows])
+    create_file(target, text.getvalue().encode())
+    output.show(
+        {"file": str(target), "schools": [dict(zip(COLUMNS, row, strict=True)) for row in rows]},
+        Table(
+            columns=headings(COLUMNS),
+            rows=[[unit, translated(str(state)), *counts] for unit, state, *counts in rows],
+        ),
+        say("This is an estimate: the public log rounds the number of records in each entry up."),
+    )
+
+
+def _state(count: int, before: int) -> Sentence:
+    """Rate a school's progress as "recorded", "in part" or "nothing yet".
+
+    Compares the ``count`` of records in a period with the count ``before``, from an earlier period.
+    """
+    if not count:
+        return Sentence("nothing yet")
+    return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
+
+
+COMMANDS = [grant_command, renew_command, revoke_command, list_command, recorded_command]
