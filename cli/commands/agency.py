@@ -24,6 +24,7 @@ from cli.terminal.agency_prompts import (
     registrar_option,
     registrar_options,
     unlock_root_key,
+    write_entry_file,
 )
 from cli.terminal.answer import Table
 from cli.terminal.options import (
@@ -51,9 +52,6 @@ from pledger.base.keyfile import (
     read_passphrase,
 )
 from pledger.errors import Usage
-from pledger.protocol.submission import (
-    format_entry_file,
-)
 
 
 @command(
@@ -212,7 +210,7 @@ def sign(
     drafted = unsigned.card
     check_registrars(drafted, registrars)
     entry = sign_card(unsigned, unlock_root_key(key_file, root_passphrase_file), now())
-    replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
+    write_entry_file(target, entry)
     output.show(
         {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
         f"signed card {drafted.number} of {unsigned.agency} in ledger {unsigned.ledger_id.hex()}: {target}",

@@ -24,7 +24,9 @@ from cli.terminal.agency_prompts import (
     passphrase_for,
     registrar_option,
     registrar_options,
+    unlock_agency_root,
     unlock_root_key,
+    write_entry_file,
 )
 from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
@@ -35,6 +37,7 @@ from cli.terminal.options import (
     directory_option,
     now,
     passphrase_option,
+    root_key_option,
     root_passphrase_option,
     yes_option,
 )
@@ -60,7 +63,6 @@ from node.reconcile import repair
 from node.service.folder import NODE_KEY_FILE, ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.errors import Usage
-from pledger.protocol.submission import format_entry_file
 
 ENTRIES_SHOWN = 50
 """Most entry ids in the table. ``--json`` shows all of them."""
@@ -136,16 +138,14 @@ def plan(
 
 @command("sign", "pledger repair sign era.draft --root-key /media/stick/root.key -o era.entry")
 @click.argument("draft", type=EXISTING_FILE)
-@click.option(
-    "--root-key", "key_file", type=EXISTING_FILE, help="The root key's file; otherwise that of --dir."
-)
+@root_key_option
 @click.option("-o", "target", required=True, type=FILE, help="The signed opening.")
 @registrar_option
 @directory_option
 @root_passphrase_option
 def sign(
     draft: Path,
-    key_file: Path | None,
+    root_key_file: Path | None,
     target: Path,
     registrars: Sequence[bytes],
     directory: Path,
@@ -153,9 +153,9 @@ def sign(
 ) -> None:
     """Sign a drafted opening with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
-    entry = sign_opening(raw, unlock_root_key(key_file or directory / ROOT_KEY_FILE, root_passphrase_file))
+    entry = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
     check_registrars(card_of(entry), registrars)
-    replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
+    write_entry_file(target, entry)
     output.show(
         {"entry": str(target), **_opening_value(entry)},
         *_describe_opening(entry),

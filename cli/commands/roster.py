@@ -17,7 +17,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.agency_prompts import unlock_root_key
+from cli.terminal.agency_prompts import unlock_agency_root
 from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
     ADDRESS,
@@ -69,7 +69,6 @@ from node.admin.roster_votes import (
 from node.directory.config import load_config
 from node.directory.networks import closed_peers
 from node.directory.rosters import load_rosters
-from node.service.folder import ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
@@ -244,7 +243,7 @@ def sign(
         vote = vote_with_recovery_key(roster, key, recovery_key_file, may_overrule=may_overrule)
     else:
         config = load_config(directory)
-        root = unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
+        root = unlock_agency_root(directory, root_key_file, root_passphrase_file)
         vote = vote_as_agency(roster, str(roster_file), config, root, may_overrule=may_overrule)
     replace_file(target, vote.signed_note, mode=PUBLIC_MODE)
     remarks = [
@@ -318,8 +317,7 @@ def finish(
         config, roster, {str(path): path.read_bytes() for path in signatures}, place, ledger_id
     )
     addresses = _parse_peers(peers, roster)
-    key_file = root_key_file or directory / ROOT_KEY_FILE
-    root = unlock_root_key(key_file, root_passphrase_file) if plan.is_new else None
+    root = unlock_agency_root(directory, root_key_file, root_passphrase_file) if plan.is_new else None
     apply_install(plan, root, addresses, now())
     for name, url in closed_peers(load_config(directory), roster).items():
         output.remark(

@@ -1,4 +1,4 @@
-"""Asks an agency's operator for the passphrases of keys, and to confirm registrar keys."""
+"""Unlocks an agency's keys, has the operator confirm registrar keys, and writes what the root key signed."""
 
 from __future__ import annotations
 
@@ -14,11 +14,15 @@ from cli.terminal.answer import Table
 from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from ledger.governance.events import Card
+from ledger.records.entry import Entry
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase
+from node.service.folder import ROOT_KEY_FILE
+from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.errors import Usage
 from pledger.i18n import say
+from pledger.protocol.submission import format_entry_file
 
 NODE_KEYS = "the node's keys"
 """How commands name the keys of node and registrar when they ask for the passphrase."""
@@ -38,6 +42,18 @@ def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     check_root_key_file(path)
     what = say("the root key in {path}", path)
     return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
+
+
+def unlock_agency_root(
+    directory: Path, root_key_file: Path | None, root_passphrase_file: Path | None
+) -> RootKey:
+    """Return the root key in the file of ``--root-key``, or else the root key in the agency's directory."""
+    return unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
+
+
+def write_entry_file(target: Path, entry: Entry) -> None:
+    """Write an entry that the root key signed, for its way to the node. The file holds no secret."""
+    replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
 
 
 def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
