@@ -1,21 +1,16 @@
-"""Lists signed and refused entries under names that people know: the file, or the pupil of a record.
-
-For refusals the pages have texts of their own, because the commands' advice (`cli.terminal.advice.ADVICE`)
-names commands and options.
-"""
+"""Lists signed and refused entries under names that people know: the file, or the pupil of a record."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from cli.office.web.answers import in_address
 from cli.office.web.render import term_name
+from cli.terminal.advice import advice_for_code
 from ledger.records.record import Record
 from ledger.records.record_types import is_withdrawal
 from ledger.records.requests import KEY_KIND
-from ledger.sentence import Sentence
-from pledger.errors import WITHDRAWN
 from pledger.i18n import say, say_label, translated, translated_under
 from pledger.protocol.messages import ReportedViolation
 from pledger.spoken import spoken
@@ -35,58 +30,8 @@ class Refusal:
 
     why: str
     todo: str
-    is_worth_again: bool = True
+    is_worth_again: bool
     """Whether the same entry may be accepted after the user has done that."""
-
-
-_AT_THE_NODE = Refusal(
-    why=Sentence("The server lacks an earlier record that this list needs."),
-    todo=Sentence("Send it again. If it is refused again, tell the agency's operator."),
-)
-_REFUSALS: Mapping[str, Refusal] = {
-    WITHDRAWN: Refusal(
-        why=Sentence(
-            "This list was not sent, because one of its records has been withdrawn in the meantime."
-        ),
-        todo=Sentence("If it is right after all, send it again."),
-    ),
-    "author.unknown": Refusal(
-        why=Sentence("Your key has no rights yet."),
-        todo=Sentence("Ask the registrar for them. The list is then sent automatically."),
-    ),
-    "author.early": Refusal(
-        why=Sentence("Your rights begin on a later day."),
-        todo=Sentence("The list is sent automatically on that day."),
-    ),
-    "author.late": Refusal(
-        why=Sentence("Your rights have ended."),
-        todo=Sentence("Ask the registrar to renew them. The list is then sent automatically."),
-    ),
-    "author.revoked": Refusal(
-        why=Sentence("Your key has been revoked."),
-        todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
-        is_worth_again=False,
-    ),
-    "record.scope": Refusal(
-        why=Sentence("Your rights do not cover this."),
-        todo=Sentence(
-            "Ask a colleague who has these rights to import it, or ask the registrar for more rights."
-        ),
-    ),
-    "record.declined": Refusal(
-        why=Sentence("A pupil's family does not want this recorded, and no law requires it."),
-        todo=Sentence("Take the pupil out of the file, and import it again."),
-        is_worth_again=False,
-    ),
-    "record.erased": Refusal(
-        why=Sentence("The family of a pupil has had this erased."),
-        todo=Sentence("Take the pupil out of the file, and import it again."),
-        is_worth_again=False,
-    ),
-    "record.enrolment": _AT_THE_NODE,
-    "record.notice": _AT_THE_NODE,
-    "record.supersedes": _AT_THE_NODE,
-}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -195,13 +140,12 @@ def _signer_of(seen: WorkspaceView, author: bytes) -> str:
 def refusal_of(reason: str) -> Refusal:
     """Return the explanation for a reason such as ``author.late: granted until …``."""
     code = reason.partition(":")[0]
-    refusal = _REFUSALS.get(code)
+    advice = advice_for_code(code)
     return Refusal(
-        why=translated(refusal.why) if refusal else translated(reason).removeprefix(f"{code}: "),
-        todo=translated(refusal.todo)
-        if refusal
-        else say("Correct the file and import it again. Existing records do not change."),
-        is_worth_again=refusal is not None and refusal.is_worth_again,
+        why=translated(advice.page_text) or translated(reason).removeprefix(f"{code}: "),
+        todo=translated(advice.page_todo)
+        or say("Correct the file and import it again. Existing records do not change."),
+        is_worth_again=advice.is_worth_again,
     )
 
 
@@ -235,13 +179,13 @@ def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongReco
             pupil = (
                 register.with_pupil(pseudonyms[violation.record]) if violation.record in pseudonyms else None
             )
-            known = _REFUSALS.get(violation.code)
+            why = translated(advice_for_code(violation.code).page_text)
             yield WrongRecord(
                 where=say_label(stored.label_of(violation.record))
                 if violation.record
                 else _source_of(stored, register),
                 pupil=pupil.name if pupil else "",
-                text=translated(known.why) if known else translated_under(violation.code, violation.detail),
+                text=why or translated_under(violation.code, violation.detail),
             )
 
 

@@ -7,58 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from cli.office.web.answers import Page, page
-from cli.terminal.advice import worded
+from cli.terminal.advice import advice_for_code, advice_for_error, worded
 from cli.terminal.output import text_of
-from ledger.errors import Conflict, LedgerError, StoreError, WrongPassphrase
-from ledger.sentence import Sentence
-from pledger.errors import PROBLEMATIC, Busy, CellProblem, DamagedWorkspace, OtherWorkspace, Undone
-from pledger.i18n import say
-from pledger.protocol.messages import OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
-
-_TODO: tuple[tuple[type[BaseException], Sentence], ...] = (
-    (
-        OtherAnswer,
-        Sentence(
-            "The answer did not come from the agency's server. If this network asks you to log in, do that "
-            "in another tab, then try again. Signed lists are kept, and will be sent automatically."
-        ),
-    ),
-    (
-        WrongCertificate,
-        Sentence(
-            "Show this message to the agency's operator. Signed lists are kept, and will be sent "
-            "automatically."
-        ),
-    ),
-    (Unreachable, Sentence("Signed lists are kept, and will be sent when the server answers.")),
-    (
-        OtherWorkspace,
-        Sentence(
-            "On the other computer open Settings, Colleagues, and save a file for your other computer. Load "
-            "it here on the same page, and work on this computer only. If there is no other computer, call "
-            "the registrar."
-        ),
-    ),
-    (WrongPassphrase, Sentence("Check capital letters and the keyboard language.")),
-    (Busy, Sentence("Wait a moment, then try again.")),
-    (Conflict, Sentence("Wait a moment, then try again.")),
-    (StoreError, Sentence("Free some space or have the disk looked at, then try again. Nothing was lost.")),
-)
-"""Advice by class of error, for errors whose text has no advice. The first class that fits counts."""
-
-
-_SAID: tuple[tuple[type[BaseException], Sentence], ...] = (
-    (
-        OtherWorkspace,
-        Sentence(
-            "Your key was used on another computer too, or in an older copy of this folder. Pupils who were "
-            "enrolled there would be entered twice, so nothing was signed or sent."
-        ),
-    ),
-    (WrongPassphrase, Sentence("The passphrase is wrong.")),
-    (Undone, Sentence("This computer is not connected to the agency's server yet.")),
-)
-"""Texts by class of error. They replace an error's own text, which names a command."""
+from ledger.errors import LedgerError
+from pledger.errors import PROBLEMATIC, CellProblem, DamagedWorkspace
+from pledger.i18n import say, translated
+from pledger.protocol.messages import ProblemAnswer, Unreachable
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,19 +29,17 @@ class Trouble:
 
 def trouble_of(error: BaseException) -> Trouble:
     """Return the text and the advice for an error."""
+    advice = advice_for_error(error)
+    todo = translated(advice.page_todo)
     if isinstance(error, DamagedWorkspace):
-        return Trouble(
-            text=say("The file {path} is damaged.", error.path),
-            todo=say("Put your newest backup back, or take names and records from a colleague."),
-            is_damage=True,
-        )
-    todo = next((say(text) for kind, text in _TODO if isinstance(error, kind)), "")
+        return Trouble(text=say("The file {path} is damaged.", error.path), todo=todo, is_damage=True)
     problems = error.problems if isinstance(error, PROBLEMATIC) else ()
     codes = [error.problem.code] if isinstance(error, ProblemAnswer) else [found.code for found in problems]
-    if "author.late" in codes:
-        return Trouble(text=say("Your rights have ended."), todo=say("Ask the registrar to renew them."))
+    if "author.late" in codes:  # the table's advice promises to send a list, but there may be none
+        text = translated(advice_for_code("author.late").page_text)
+        return Trouble(text=text, todo=say("Ask the registrar to renew them."))
     if isinstance(error, LedgerError | OSError):
-        text = next((say(words) for kind, words in _SAID if isinstance(error, kind)), "") or text_of(error)
+        text = translated(advice.page_text) or text_of(error)
         return Trouble(text=text, todo=todo, problems=tuple(map(worded, problems)))
     trace = error.__traceback__
     while trace is not None and trace.tb_next is not None:

@@ -90,7 +90,7 @@ def test_each_error_has_its_exit_code_and_no_traceback(error: BaseException, cod
 def test_every_class_of_error_of_the_ledger_has_a_line_in_the_table() -> None:
     """A new class of error must not get the default exit code unnoticed."""
     own = {error for error in errors.LedgerError.__subclasses__() if error.__module__ == "ledger.errors"}
-    assert errors.Malformed in own and own <= {row[0] for row in output._FAILURES}
+    assert errors.Malformed in own and own <= output._EXIT_CODES.keys()
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), click.Abort()])
