@@ -40,7 +40,7 @@ def save(office: Office, sent: PageRequest) -> Job:
     session = yield say("Saving the backup")
     try:
         path = make_backup(session, sent.path("folder"))
-        return _page(office, told=[say("The backup is saved: {path}", path)])
+        return _page(office, lines=[say("The backup is saved: {path}", path)])
     except LedgerError as error:
         return _page(office, trouble=_trouble(error))
 
@@ -76,7 +76,7 @@ def put_back(office: Office, sent: PageRequest) -> Answer:
         office.note_fault(None)
         if signer is None:
             office.unlock(passphrase)
-        return _page(office, told=result.lines())
+        return _page(office, lines=result.lines())
 
     if signer is None:
         return GoTo(f"check/{office.visitors.begin(say('Putting the backup back'), do).number}")
@@ -89,7 +89,7 @@ def _trouble(error: LedgerError) -> Trouble:
     return Trouble(text=text_of(error)) if isinstance(error, Undone) else trouble_of(error)
 
 
-def _page(office: Office, *, told: Sequence[str] = (), trouble: Trouble | None = None) -> Page:
+def _page(office: Office, *, lines: Sequence[str] = (), trouble: Trouble | None = None) -> Page:
     workspace, signer, last = office.workspace, office.signer, tuple[str, ...]()
     if workspace and signer:
         with suppress(DamagedWorkspace):  # this page is the way back
@@ -100,7 +100,7 @@ def _page(office: Office, *, told: Sequence[str] = (), trouble: Trouble | None =
         is_new=signer is None,
         folder=folder,
         last_day=date.fromisoformat(day) if day else None,
-        lines=told,
+        lines=lines,
         trouble=trouble,
     )
 

@@ -30,6 +30,7 @@ from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Row
 from pledger.i18n import family_languages, say
+from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.pupils.class_moves import (
     doubts_about,
@@ -164,7 +165,7 @@ def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
     """Give a pupil another name or class. No record contains a name, so a new name needs no signature."""
     name, to_class = clean(sent.text("name")), sent.text("to")
     if not name:
-        classes = [one.name for one in classes_of(office.seen().register) if one.school == pupil.school]
+        classes = [found.name for found in classes_of(office.seen().register) if found.school == pupil.school]
         title = say("Another class or name")
         return pupil_page("name.html", pupil, title=title, classes=classes, today=office.today)
     session = yield say("Asking the server")
@@ -181,15 +182,11 @@ def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
     return GoTo(path_of(pupil), Message(say("The name is changed.")))
 
 
-@routes.form("class/{class}/up")
-def move_up(office: Office, sent: PageRequest) -> Job:
+@routes.form("class/{class}/up", class_in)
+def move_up(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
     """Ask which pupils of a class move up, and into which class; then propose the records."""
-    seen = office.seen()
-    school_class = class_in(sent, seen.register)
-    if school_class is None:
-        return GoTo("classes")
     name, class_page = school_class.name, f"class/{sent.text('class')}"
-    pupils = [pupil for pupil in of_class(seen.register, school_class) if pupil.is_here]
+    pupils = [pupil for pupil in of_class(office.seen().register, school_class) if pupil.is_here]
     ticked = set(" ".join(sent.texts("chosen")).split())
     chosen = [pupil for pupil in pupils if in_address(pupil.pseudonym) in ticked]
     to_class, day = sent.text("to"), sent.text("date")
@@ -216,7 +213,11 @@ def _propose_move(
     move = move_pupils(session, [*pupils.values()], to_class, day)
     plan = plan_move(session, move)
     if plan.foreseen and plan.problems:
-        wrong = [(pupils[one.local_id], why) for one, why in plan.foreseen.findings() if why in plan.problems]
+        wrong = [
+            (pupils[draft.local_id], problem)
+            for draft, problem in plan.foreseen.findings()
+            if problem in plan.problems
+        ]
         if day > office.today.isoformat():
             early = say("That day has not come yet. Prepare the move under «The new school year».")
             return refuse(shown, early)

@@ -73,8 +73,8 @@ def choose_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 @routes.get("pupils/{pupil}/blank", pupil_in)
 def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
-    own = f"pupils/{in_address(pupil.pseudonym)}/paper"
-    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
+    back = f"{path_of(pupil)}/paper"
+    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=back)
     return GoTo(f"print/{office.keep(printing)}")
 
 

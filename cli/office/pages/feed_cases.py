@@ -108,9 +108,9 @@ def journal_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
 def show_cases(office: Office, _: PageRequest) -> Answer:
     """Show the open cases by their reason, each with a box to tick."""
     seen, groups = office.seen(), []
-    cases = sorted(open_cases(seen.store), key=lambda one: one.case.pseudonym)
+    cases = sorted(open_cases(seen.store), key=lambda listed: listed.case.pseudonym)
     for reason, (heading, button) in _GROUPS.items():
-        of_reason = [one for one in cases if one.case.reason == reason]
+        of_reason = [listed for listed in cases if listed.case.reason == reason]
         rows = [row for source, case in of_reason[:SHOWN_MAX] if (row := _shown(seen, source, case))]
         if rows:
             rows.sort(key=lambda row: (row.pupil, row.in_journal, row.in_ledger))

@@ -76,14 +76,15 @@ class MarkColumn:
 
 
 @routes.post("marks/{class}/{year}", class_of_year_in)
-def type_marks(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
+def type_marks(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
     """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
     column = _column_of(office, sent, school_class)
     if column is None:
         return GoTo(f"class/{sent.text('class')}")
     if not sent.text("check"):
         return _column_page(office, column, {})
-    return office.begin(say("Asking the server"), partial(_propose_marks, office, column))
+    session = yield say("Asking the server")
+    return _propose_marks(office, session, column)
 
 
 def _column_of(office: Office, sent: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
@@ -138,7 +139,7 @@ def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]
     )
 
 
-def _propose_marks(office: Office, column: MarkColumn, session: Session) -> Page:
+def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page:
     """Propose all new and changed marks under one signature, or show the column again with the errors."""
     changed = [cell for cell in column.cells if cell.typed != cell.was]
     new = [(cell.pupil, column.fields(cell.typed)) for cell in changed if cell.typed and not cell.recorded]
@@ -257,7 +258,9 @@ def _achievement_page(
     fields = fields_of(seen.record_schema.kinds[kind], seen.recent(kind), office.today, seen.lists)
     names = {field.name for field in fields}
     of_fields = [problem for _, problem in problems if problem.column in names]
-    faults = _by_text((pupil, refusal_text(one)) for pupil, one in problems if one.column not in names)
+    faults = _by_text(
+        (pupil, refusal_text(problem)) for pupil, problem in problems if problem.column not in names
+    )
     if typed and not ticked:
         faults.append(say("Tick at least one pupil."))
     return page(

@@ -132,8 +132,7 @@ def save_draft(office: Office, sent: PageRequest) -> Job:
     except Usage as error:
         return _page(office, replace(draft, is_saved=False), trouble=trouble_of(error))
     write_draft(session.store, draft)
-    told = Message(say("The draft is saved. Nothing is signed yet."))
-    return GoTo(PAGE, told)
+    return GoTo(PAGE, Message(say("The draft is saved. Nothing is signed yet.")))
 
 
 def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> YearDraft:

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from cli.office.web.answers import GoTo, Message, PageRequest, in_address, page
-from cli.office.web.routes import Job, Routes
+from cli.office.web.answers import GoTo, Message, PageRequest, page, path_of
+from cli.office.web.routes import Job, Routes, kept_as
 from cli.office.web.state import Office
 from ledger.days import day_number, day_of
 from ledger.records.requests import slip_number
@@ -38,7 +38,7 @@ def _pupils(seen: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
     """Return the name and the page of each pupil. A pupil whom the class register lacks has no page."""
     pupils = [seen.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
     return sorted(
-        (f"{pupil.name}, {pupil.class_name}", f"pupils/{in_address(pupil.pseudonym)}/paper")
+        (f"{pupil.name}, {pupil.class_name}", f"{path_of(pupil)}/paper")
         if pupil
         else (say("A pupil who is not in your class register"), "")
         for pupil in pupils
@@ -58,12 +58,9 @@ def show_slips(office: Office, sent: PageRequest) -> Job:
     )
 
 
-@routes.post("restore/confirm")
-def confirm_list(office: Office, sent: PageRequest) -> Job:
+@routes.post("restore/confirm", kept_as("listed", SlipList))
+def confirm_list(office: Office, sent: PageRequest, listed: SlipList) -> Job:
     """Confirm the list of slips that the user has seen."""
-    listed = office.kept(sent.text("listed"), SlipList)
-    if listed is None:
-        return GoTo("classes")
     session = yield say("Confirming the list of slips")
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
         told = Message(say("Now a colleague has to confirm the same list."), "wait")

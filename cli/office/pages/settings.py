@@ -51,9 +51,9 @@ def show_keys(office: Office, sent: PageRequest) -> Job:
         office.fetch_keys(session), key=lambda granted: (granted.unit, granted.role, granted.until)
     )
     rows = {granted._replace(until=0): granted for granted in rights}.values()  # a renewed right once
-    values = {"rows": [(row, day_of(row.until)) for row in rows], "own": session.signer.public_key}
-    values["schools"] = sorted({granted.unit for granted in rows if granted.key == session.signer.public_key})
-    return page("keys.html", **values)
+    own = session.signer.public_key
+    schools = sorted({granted.unit for granted in rows if granted.key == own})
+    return page("keys.html", rows=[(row, day_of(row.until)) for row in rows], own=own, schools=schools)
 
 
 @routes.post("quit", is_free=True, is_quick=True)

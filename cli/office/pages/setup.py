@@ -6,8 +6,6 @@ the registrar. The module also helps after a forgotten passphrase.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from cli.office.web.answers import ENDED, Answer, GoTo, Page, PageRequest, page
 from cli.office.web.errors import Trouble, trouble_of
 from cli.office.web.jobs import Work
@@ -40,7 +38,7 @@ def only_without_key(screen: Screen) -> Screen:
 
 def show_form(office: Office, sent: PageRequest) -> Answer:
     """Show the set-up form: invitation and school from the registrar, and a new passphrase."""
-    return _setup_page(invitation="", unit="", is_issuer="")
+    return page("first.html", invitation="", unit="", is_issuer="")
 
 
 def make_key(office: Office, sent: PageRequest) -> Answer:
@@ -50,7 +48,7 @@ def make_key(office: Office, sent: PageRequest) -> Answer:
         invitation = parse_invitation(typed["invitation"])
         unit, passphrase = check_unit(typed["unit"]), _passphrase(sent)
     except LedgerError as error:
-        return replace(_setup_page(trouble=trouble_of(error), **typed), status=422)
+        return page("first.html", trouble=trouble_of(error), **typed, status=422)
 
     def do(shown: Work) -> Answer:
         """Check the node, make the key, and leave the request at the node."""
@@ -61,7 +59,7 @@ def make_key(office: Office, sent: PageRequest) -> Answer:
                 office.home, node, passphrase, unit=unit, is_issuer=bool(typed["is_issuer"])
             )
         except LedgerError as error:
-            return _setup_page(trouble=_node_trouble(error), **typed)
+            return page("first.html", trouble=_node_trouble(error), **typed)
         office.unlock(passphrase)
         try:
             ask_for_rights(workspace, lambda: workspace.unlock(passphrase), office.now().date(), shown.line)
@@ -79,9 +77,14 @@ def show_key(office: Office, sent: PageRequest) -> Answer:
 
 
 def _key_page(office: Office, trouble: Trouble | None = None) -> Page:
-    workspace, request = open_workspace(office.home), kept_request(office.home)
-    values = {"key": workspace.public_key().hex(), "settings": workspace.settings, "trouble": trouble}
-    return page("key.html", **values | {"code": request and request.check_code})
+    workspace, asked = open_workspace(office.home), kept_request(office.home)
+    return page(
+        "key.html",
+        key=workspace.public_key().hex(),
+        settings=workspace.settings,
+        code=asked and asked.check_code,
+        trouble=trouble,
+    )
 
 
 @routes.post("first/look")
@@ -149,11 +152,6 @@ def begin_anew(office: Office, sent: PageRequest) -> Answer:
     office.call_at_end(lambda: put_aside(workspace))
     office.quit()
     return ENDED
-
-
-def _setup_page(**values: object) -> Page:
-    """Return the page with the set-up form, with values and perhaps an error."""
-    return page("first.html", **values)
 
 
 def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:

@@ -13,7 +13,7 @@ from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page
 from cli.office.parts.printouts import PrintedSheet, slip_sheet, wish_sheet
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
 from cli.office.web.render import day
-from cli.office.web.routes import Job, Routes
+from cli.office.web.routes import Job, Routes, kept_as
 from cli.office.web.state import Office
 from pledger.i18n import family_languages, say
 from pledger.workspace.families.forms import (
@@ -26,6 +26,7 @@ from pledger.workspace.families.forms import (
     pupil_of,
 )
 from pledger.workspace.families.slips import confirm_printed, make_slips, without_slip
+from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.sync.session import Session
 
@@ -52,12 +53,9 @@ class PrintJob:
     notes: Sequence[str] = ()
 
 
-@routes.post("slips")
-def make_for_class(office: Office, sent: PageRequest) -> Job:
+@routes.post("slips", class_in)
+def make_for_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
     """Make printable access slips for the families in a class that have none."""
-    school_class = class_in(sent, office.seen().register)
-    if school_class is None:
-        return GoTo("classes")
     session = yield say("Making slips")
     here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
     missing = without_slip(session.store, here, session.now().date())
@@ -141,22 +139,16 @@ def _make_and_print(
     return GoTo(f"print/{office.keep(printing)}")
 
 
-@routes.get("print/{printing}")
-def show_sheets(office: Office, sent: PageRequest) -> Answer:
+@routes.get("print/{printing}", kept_as("printing", PrintJob))
+def show_sheets(office: Office, sent: PageRequest, printing: PrintJob) -> Answer:
     """Show the sheets for families, which the office keeps in memory."""
-    printing = office.kept(sent.text("printing"), PrintJob)
-    if printing is None:
-        return GoTo("classes")
     languages = family_languages(office.seen().record_schema)
     return page("print.html", printing=printing, name=sent.text("printing"), languages=languages)
 
 
-@routes.post("print/{printing}")
-def mark_printed(office: Office, sent: PageRequest) -> Job:
+@routes.post("print/{printing}", kept_as("printing", PrintJob))
+def mark_printed(office: Office, sent: PageRequest, printing: PrintJob) -> Job:
     """Note that the slips are printed, and drop their secrets from memory."""
-    printing = office.kept(sent.text("printing"), PrintJob)
-    if printing is None:
-        return GoTo("classes")
     session = yield say("Noting which slips are printed")
     confirm_printed(session, printing.slips)
     office.forget(sent.text("printing"))
@@ -181,15 +173,13 @@ def _confirmation_page(
     return page("confirm.html", pupil=pupil, request=found, is_other=is_other, waiting=waiting)
 
 
-@routes.post("confirm/{waiting}")
-def confirm(office: Office, sent: PageRequest) -> Job:
+@routes.post("confirm/{waiting}", kept_as("waiting", UnconfirmedRequest))
+def confirm(office: Office, sent: PageRequest, found: UnconfirmedRequest) -> Job:
     """Confirm a colleague's request as the second member of staff.
 
     If the family has signed a form, the user has to choose the same scanned form as the colleague.
     """
-    found, scan = office.kept(sent.text("waiting"), UnconfirmedRequest), sent.files.get("form")
-    if found is None:
-        return GoTo("classes")
+    scan = sent.files.get("form")
     session = yield say("Confirming")
     if found.scan is not None and (scan is None or scan.sha256 != found.scan):
         return _confirmation_page(office, session, found, is_other=True)
