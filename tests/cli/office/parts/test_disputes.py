@@ -161,7 +161,7 @@ def test_a_page_that_is_older_than_the_end_of_an_objection_asks_again(
 
 
 @pytest.mark.parametrize("wrong", ["value", "fields"])
-def test_a_record_that_is_erased_while_its_correction_waits_for_the_worker_is_not_shown(
+def test_a_record_erased_while_its_correction_waits_is_not_shown(
     clerk: Clerk, office: OfficeClient, slip: HeldSlip, wrong: str
 ) -> None:
     """The pages keep their view of the workspace while a job runs, so the screen still finds the record."""
