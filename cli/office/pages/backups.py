@@ -12,7 +12,7 @@ from datetime import date
 
 from cli.office.pages.setup import only_without_key
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
-from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.jobs import Work
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
@@ -29,28 +29,28 @@ routes = Routes()
 
 
 @routes.get("backup", needs_node=False)
-def show_backup(office: Office, sent: PageRequest) -> Answer:
+def show_backup(office: Office, request: PageRequest) -> Answer:
     """Show the forms that save a backup and put a backup back."""
     return _page(office)
 
 
 @routes.post("backup/save")
-def save(office: Office, sent: PageRequest) -> Job:
+def save(office: Office, request: PageRequest) -> Job:
     """Write a backup into the typed folder."""
     session = yield say("Saving the backup")
     try:
-        path = make_backup(session, sent.path("folder"))
+        path = make_backup(session, request.path("folder"))
         return _page(office, lines=[say("The backup is saved: {path}", path)])
     except LedgerError as error:
-        return _page(office, trouble=_trouble(error))
+        return _page(office, error=_describe(error))
 
 
 @routes.post("backup/back", needs_node=False)
-def put_back(office: Office, sent: PageRequest) -> Answer:
+def put_back(office: Office, request: PageRequest) -> Answer:
     """Put back the typed backup. On a computer without a key the office opens with the backup's
     passphrase."""
     signer = office.signer
-    passphrase = next(iter(sent.texts("passphrase")), "")
+    passphrase = next(iter(request.texts("passphrase")), "")
 
     def own_key() -> SigningKey:
         """Return the key of the open office. A visitor must not change a workspace that has appeared
@@ -67,12 +67,12 @@ def put_back(office: Office, sent: PageRequest) -> Answer:
             now=office.now,
             own_key=own_key,
             passphrase=lambda: passphrase,
-            line=shown.line,
+            line=shown.cancel,
         )
         try:
-            result = restorer.put_back(sent.path("backup"))
+            result = restorer.put_back(request.path("backup"))
         except LedgerError as error:
-            return _page(office, trouble=_trouble(error))
+            return _page(office, error=_describe(error))
         office.note_fault(None)
         if signer is None:
             office.unlock(passphrase)
@@ -84,12 +84,12 @@ def put_back(office: Office, sent: PageRequest) -> Answer:
     return GoTo(f"apart/{office.apart.begin(say('Putting the backup back'), do).number}")
 
 
-def _trouble(error: LedgerError) -> Trouble:
+def _describe(error: LedgerError) -> ErrorMessage:
     """Describe an error for the page. An `Undone` error keeps its message, which names the failed step."""
-    return Trouble(text=text_of(error)) if isinstance(error, Undone) else trouble_of(error)
+    return ErrorMessage(text=text_of(error)) if isinstance(error, Undone) else describe_error(error)
 
 
-def _page(office: Office, *, lines: Sequence[str] = (), trouble: Trouble | None = None) -> Page:
+def _page(office: Office, *, lines: Sequence[str] = (), error: ErrorMessage | None = None) -> Page:
     workspace, signer, last = office.workspace, office.signer, tuple[str, ...]()
     if workspace and signer:
         with suppress(DamagedWorkspace):  # this page is the way back
@@ -101,7 +101,7 @@ def _page(office: Office, *, lines: Sequence[str] = (), trouble: Trouble | None 
         folder=folder,
         last_day=date.fromisoformat(day) if day else None,
         lines=lines,
-        trouble=trouble,
+        error=error,
     )
 
 

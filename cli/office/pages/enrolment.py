@@ -57,23 +57,23 @@ ENTRIES = ("transfer", "new", "re_entry")
 
 @routes.form("add")
 @routes.get("add/{in_class}")
-def add_pupil(office: Office, sent: PageRequest) -> Job:
+def add_pupil(office: Office, request: PageRequest) -> Job:
     """Show the form for a new pupil. If it is filled in, check the child like a row of a class list."""
-    notice = shown_notice(office, sent)
-    if not sent.text("name") or sent.text("change") or notice is None:
-        return _new_pupil_form(office, sent, is_wrong=bool(sent.text("name") and notice is None))
+    notice = shown_notice(office, request)
+    if not request.text("name") or request.text("change") or notice is None:
+        return _new_pupil_form(office, request, is_wrong=bool(request.text("name") and notice is None))
     session = yield say("Asking the server")
-    typed = {name: clean(sent.text(name)) for name in ("name", "local_id", "class", "date", "entry_type")}
+    typed = {name: clean(request.text(name)) for name in ("name", "local_id", "class", "date", "entry_type")}
     row = Row(file="", number=0, cells=typed, cell="1")
-    enrolment = read_enrolment(session, [row], notice, {"1": True} if sent.text("is_another") else {})
+    enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
     [child] = enrolment.children
     if child.is_open:
-        return _new_pupil_form(office, sent, child=child)
+        return _new_pupil_form(office, request, child=child)
     shown = ProposalTexts(
         title=say("Enrol {name}", typed["name"]),
         back=path_of(child.pupil),
         form="add",
-        typed={name: sent.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
+        typed={name: request.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
         done=say("Now make the family's slip: the button is beside the report card."),
     )
     if not child.is_chosen:
@@ -90,53 +90,53 @@ def add_pupil(office: Office, sent: PageRequest) -> Job:
     return propose(office, session, shown, plan.records, sign, rows)
 
 
-def shown_notice(office: Office, sent: PageRequest) -> ShownNotice | None:
+def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
     """Return the privacy notice that the family was shown: the uploaded file, the model notice, or the last
     notice used.
 
     None without a notice, or without a valid day on which the family was shown the notice.
     """
-    known, file = last_notice(office.seen()), sent.files.get("notice")
+    known, file = last_notice(office.view()), request.files.get("notice")
     text_hash = file.sha256 if file else known[0] if known else b""
     with suppress(ValueError):
-        shown_on = datetime.date.fromisoformat(sent.text("shown_on"))
-        if sent.text("is_model") and not file and shown_on <= office.today:
+        shown_on = datetime.date.fromisoformat(request.text("shown_on"))
+        if request.text("is_model") and not file and shown_on <= office.today:
             return model_of(office).keep(office.home, shown_on)
         if text_hash and shown_on <= office.today:
             return ShownNotice(text_hash=text_hash, shown_on=shown_on)
     return None
 
 
-def last_notice(seen: WorkspaceView) -> tuple[bytes, str] | None:
+def last_notice(view: WorkspaceView) -> tuple[bytes, str] | None:
     """Return the hash of the notice that a family was shown last, and the day (ISO)."""
-    shown = [record.fields for record in seen.recent("notice")]
+    shown = [record.fields for record in view.recent("notice")]
     last = max(shown, key=lambda fields: str(fields["shown_on"]), default=None)
     return (bytes.fromhex(last["text_hash"]), last["shown_on"]) if last else None
 
 
 def _new_pupil_form(
-    office: Office, sent: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
+    office: Office, request: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
 ) -> Page:
     """Return the page with the form for a new pupil, with the typed values.
 
     If ``child`` is given, the page asks a question about this child. ``is_wrong``: the notice or its day is
     missing.
     """
-    seen = office.seen()
-    classes = {class_address(school_class): school_class.name for school_class in classes_of(seen.register)}
+    view = office.view()
+    classes = {class_address(school_class): school_class.name for school_class in classes_of(view.register)}
     return page(
         "add.html",
-        local_id=sent.text("local_id"),
+        local_id=request.text("local_id"),
         classes=[*classes.values()],
-        name=sent.text("name"),
-        class_name=sent.text("class") or classes.get(sent.text("in_class"), ""),
-        date=sent.text("date") or office.today.isoformat(),
-        entry_type=sent.text("entry_type") or ENTRIES[0],
+        name=request.text("name"),
+        class_name=request.text("class") or classes.get(request.text("in_class"), ""),
+        date=request.text("date") or office.today.isoformat(),
+        entry_type=request.text("entry_type") or ENTRIES[0],
         entries=ENTRIES,
-        has_patronymics="ru" in family_languages(seen.record_schema),
-        shown_on=sent.text("shown_on") or office.today.isoformat(),
-        notice=last_notice(seen),
-        is_model=bool(sent.text("is_model")),
+        has_patronymics="ru" in family_languages(view.record_schema),
+        shown_on=request.text("shown_on") or office.today.isoformat(),
+        notice=last_notice(view),
+        is_model=bool(request.text("is_model")),
         child=child,
         is_wrong=is_wrong,
         status=422 if is_wrong else 200,
@@ -148,12 +148,12 @@ FIRST_SCHOOL_DAY = (9, 1)
 
 
 @routes.form("pupils/{pupil}/twice", pupil_in)
-def join_pupils(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask for the second local id of a child who was enrolled twice, then propose the record that says so."""
-    seen, title = office.seen(), say("Enrolled twice")
-    other = pupil_at(seen, sent.text("other"))
+    view, title = office.view(), say("Enrolled twice")
+    other = pupil_at(view, request.text("other"))
     if other is None:
-        return pupil_page("twice.html", pupil, title=title, classes=other_pupils(seen, pupil))
+        return pupil_page("twice.html", pupil, title=title, classes=other_pupils(view, pupil))
     session = yield say("Asking the server")
     draft = draft_same_child(session, pupil, other)
     rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
@@ -161,11 +161,11 @@ def join_pupils(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
 
 
 @routes.form("pupils/{pupil}/name", pupil_in)
-def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Give a pupil another name or class. No record contains a name, so a new name needs no signature."""
-    name, to_class = clean(sent.text("name")), sent.text("to")
+    name, to_class = clean(request.text("name")), request.text("to")
     if not name:
-        classes = [found.name for found in classes_of(office.seen().register) if found.school == pupil.school]
+        classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
         title = say("Another class or name")
         return pupil_page("name.html", pupil, title=title, classes=classes, today=office.today)
     session = yield say("Asking the server")
@@ -176,21 +176,21 @@ def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
     if to_class not in ("", pupil.class_name):
         advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
-        return _propose_move(office, session, shown, [pupil], to_class, sent.text("date"))
+        return _propose_move(office, session, shown, [pupil], to_class, request.text("date"))
     if needs_slip:
         return GoTo(f"{path_of(pupil)}/slip/renamed")
     return GoTo(path_of(pupil), Message(say("The name is changed.")))
 
 
 @routes.form("class/{class}/up", class_in)
-def move_up(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
+def move_up(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Ask which pupils of a class move up, and into which class; then propose the records."""
-    name, class_page = school_class.name, f"class/{sent.text('class')}"
-    pupils = [pupil for pupil in of_class(office.seen().register, school_class) if pupil.is_here]
-    ticked = set(" ".join(sent.texts("chosen")).split())
+    name, class_page = school_class.name, f"class/{request.text('class')}"
+    pupils = [pupil for pupil in of_class(office.view().register, school_class) if pupil.is_here]
+    ticked = set(" ".join(request.texts("chosen")).split())
     chosen = [pupil for pupil in pupils if in_address(pupil.pseudonym) in ticked]
-    to_class, day = sent.text("to"), sent.text("date")
-    if sent.text("change") or not (chosen and to_class and day):
+    to_class, day = request.text("to"), request.text("date")
+    if request.text("change") or not (chosen and to_class and day):
         return page(
             "move.html",
             class_name=name,
@@ -200,7 +200,7 @@ def move_up(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job
             date=day or _first_day(office.today, pupils),
         )
     session = yield say("Asking the server")
-    typed = {"to": to_class, "date": day, "chosen": " ".join(sent.texts("chosen"))}
+    typed = {"to": to_class, "date": day, "chosen": " ".join(request.texts("chosen"))}
     shown = ProposalTexts(say("Move up"), back="classes", form=f"{class_page}/up", typed=typed)
     return _propose_move(office, session, shown, chosen, to_class, day)
 

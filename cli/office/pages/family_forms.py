@@ -65,13 +65,13 @@ class FamilyRequests:
 
 
 @routes.get("pupils/{pupil}/paper", pupil_in)
-def choose_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def choose_wish(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Show the page that asks which request a family's signed paper form contains."""
     return pupil_page("paper.html", pupil, title=say("A signed form"), titles=_TITLES)
 
 
 @routes.get("pupils/{pupil}/blank", pupil_in)
-def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     back = f"{path_of(pupil)}/paper"
     printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=back)
@@ -79,9 +79,9 @@ def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 
 @routes.post("pupils/{pupil}/asked", pupil_in)
-def show_requests(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
-    seen = office.seen()
+    view = office.view()
     session = yield say("Asking the server")
     found = family_of(session, pupil)
     known = FamilyRequests(acts=found["acts"], slips=found["slips"])
@@ -89,21 +89,21 @@ def show_requests(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
         "asked.html",
         pupil,
         title=say("What the family asked for"),
-        acts=[(act, in_address(act["record"]), _request_text(act, seen, pupil)) for act in known.acts],
+        acts=[(act, in_address(act["record"]), _request_text(act, view, pupil)) for act in known.acts],
         slips=[(slip, in_address(slip["record"])) for slip in known.slips],
         asked=office.keep(known),
         endings=list(ENDED),
     )
 
 
-def _request_text(act: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil) -> str:
+def _request_text(act: Mapping[str, Any], view: WorkspaceView, pupil: Pupil) -> str:
     """Describe a family's earlier request in a line, beginning with the target record, if any."""
     fields = act["fields"]
     about = [
-        line for signed, _, line in rows_about(seen, pupil) if signed.record.hash == _target_record(fields)
+        line for signed, _, line in rows_about(view, pupil) if signed.record.hash == _target_record(fields)
     ]
-    told = [value_said(name, fields) for name in fields if name not in _UNTOLD]
-    return ", ".join(filter(None, [*about, *told]))
+    values = [value_said(name, fields) for name in fields if name not in _UNTOLD]
+    return ", ".join(filter(None, [*about, *values]))
 
 
 def _target_record(fields: Mapping[str, Any]) -> bytes:
@@ -113,35 +113,35 @@ def _target_record(fields: Mapping[str, Any]) -> bytes:
 
 
 @routes.form("pupils/{pupil}/paper/{wish}", pupil_in)
-def enter_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Show the form for a family's paper request, such as an erasure. Once filled in, confirm and send it."""
-    seen, name, scan = office.seen(), sent.text("wish"), sent.files.get("form")
+    view, name, scan = office.view(), request.text("wish"), request.files.get("form")
     if name not in _TITLES:
         return NOTHING
     title = translated(_TITLES[name])
-    if scan is None or not sent.text("signed_on"):
-        return _wish_form(office, sent, pupil, name, title)
+    if scan is None or not request.text("signed_on"):
+        return _wish_form(office, request, pupil, name, title)
     session = yield say("Reading the form")
-    arguments = _arguments(office, session, seen, sent, pupil, name)
+    arguments = _arguments(office, session, view, request, pupil, name)
     number = arguments.pop("number", "")
-    told = sentences_for_family(session, name, arguments, number)
-    slip = find_slip(session, pupil, sent.text("slip"))
-    signed = {"scan": scan.sha256, "signed_on": sent.text("signed_on"), "slip": slip}
+    sentences = sentences_for_family(session, name, arguments, number)
+    slip = find_slip(session, pupil, request.text("slip"))
+    signed = {"scan": scan.sha256, "signed_on": request.text("signed_on"), "slip": slip}
 
     def write(session: Session) -> GoTo:
         """Send the wish to the node, and print the page for the family."""
         made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
-        return _go_to_print(office, pupil, wish_sheet(session, pupil, told, made), made)
+        return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
-    about = _record_in(arguments, seen, pupil, office.kept(sent.text("asked"), FamilyRequests))
-    rows = [(title, "", about) if about else (say("The family wants"), "", translated(told[0]))]
+    about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
+    rows = [(title, "", about) if about else (say("The family wants"), "", translated(sentences[0]))]
     if slip:
         rows.append((say("Signed by"), "", translated(describe_signer(slip))))
     return propose_wish(office, shown_of(pupil, title), write, rows)
 
 
 def _record_in(
-    arguments: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil, known: FamilyRequests | None
+    arguments: Mapping[str, Any], view: WorkspaceView, pupil: Pupil, known: FamilyRequests | None
 ) -> str:
     """Return the text of the record or earlier wish that a form is about; "" if there is none.
 
@@ -150,9 +150,9 @@ def _record_in(
     if "record" not in arguments:
         return ""
     said = {
-        act["record"]: (act["kind"], _request_text(act, seen, pupil)) for act in (known.acts if known else ())
+        act["record"]: (act["kind"], _request_text(act, view, pupil)) for act in (known.acts if known else ())
     }
-    said |= {signed.record.hash: (signed.record.kind, line) for signed, _, line in rows_about(seen, pupil)}
+    said |= {signed.record.hash: (signed.record.kind, line) for signed, _, line in rows_about(view, pupil)}
     kind, line = said[arguments["record"]]
     return f"{spoken('title', kind)}: {line}"
 
@@ -174,10 +174,10 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     return GoTo(f"print/{office.keep(printing)}")
 
 
-def _wish_form(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
+def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
     """Return the page with the form for a family's request of the type ``name``."""
-    seen, today = office.seen(), office.today
-    others = sorted({*seen.workspace.rosters()[-1].agencies} - {seen.workspace.settings.agency})
+    view, today = office.view(), office.today
+    others = sorted({*view.workspace.rosters()[-1].agencies} - {view.workspace.settings.agency})
     return pupil_page(
         "wish.html",
         pupil,
@@ -185,45 +185,47 @@ def _wish_form(office: Office, sent: PageRequest, pupil: Pupil, name: str, title
         wish=name,
         today=today,
         last_day=today + datetime.timedelta(days=365),
-        kinds=erasable(seen.record_schema) if name == "erase" else written_by_hand(seen.record_schema),
+        kinds=erasable(view.record_schema) if name == "erase" else written_by_hand(view.record_schema),
         years=[school_year(today.replace(year=today.year - ago, day=1)) for ago in range(YEARS)],
         agencies=others,
         purposes=OUTSIDE,
-        records=[row for row in rows_about(seen, pupil) if row[0].is_live and row[2]],
+        records=[row for row in rows_about(view, pupil) if row[0].is_live and row[2]],
         reasons=REASONS,
-        asked=sent.text("asked"),
-        act=sent.text("act"),
+        asked=request.text("asked"),
+        act=request.text("act"),
     )
 
 
 def _arguments(
-    office: Office, session: Session, seen: WorkspaceView, sent: PageRequest, pupil: Pupil, name: str
+    office: Office, session: Session, view: WorkspaceView, request: PageRequest, pupil: Pupil, name: str
 ) -> dict[str, Any]:
     """Build the arguments of a family's request ``name`` (such as erase or dispute) from the submitted form;
     raise `Usage` if the user has left out a choice."""
-    kinds = sorted(set(sent.texts("kinds")))
+    kinds = sorted(set(request.texts("kinds")))
     if name in ("erase", "allow") and not kinds:
         raise Usage("choose at least one kind of record")
     match name:
         case "restrict":
-            return {"scope": sent.text("scope")}
+            return {"scope": request.text("scope")}
         case "erase":
-            return {"kinds": kinds, "period": sent.text("period")}
+            return {"kinds": kinds, "period": request.text("period")}
         case "allow":
-            until = datetime.date.fromisoformat(sent.text("until"))
-            recipient, purpose = sent.text("recipient"), sent.text("purpose")
+            until = datetime.date.fromisoformat(request.text("until"))
+            recipient, purpose = request.text("recipient"), request.text("purpose")
             return consent_arguments(
                 session, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until)
             )
         case "dispute":
             found = [
-                signed.record.hash for signed, id, _ in rows_about(seen, pupil) if id == sent.text("record")
+                signed.record.hash
+                for signed, id, _ in rows_about(view, pupil)
+                if id == request.text("record")
             ]
-            reason = {"reason": sent.text("reason")}
+            reason = {"reason": request.text("reason")}
         case _:
-            known = office.kept(sent.text("asked"), FamilyRequests)
+            known = office.kept(request.text("asked"), FamilyRequests)
             acts = known.acts if known else ()
-            found = [act["record"] for act in acts if in_address(act["record"]) == sent.text("act")]
+            found = [act["record"] for act in acts if in_address(act["record"]) == request.text("act")]
             reason = {}
     if not found:
         raise Usage("say which record is meant")
@@ -231,11 +233,11 @@ def _arguments(
 
 
 @routes.post("pupils/{pupil}/end", pupil_in)
-def end_slip(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def end_slip(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """End a family's access by a slip, because the slip was lost or a court has excluded its holder."""
-    known, reason = office.kept(sent.text("asked"), FamilyRequests), sent.text("reason")
+    known, reason = office.kept(request.text("asked"), FamilyRequests), request.text("reason")
     slips = known.slips if known else ()
-    slip = next((slip for slip in slips if in_address(slip["record"]) == sent.text("slip")), None)
+    slip = next((slip for slip in slips if in_address(slip["record"]) == request.text("slip")), None)
     own = path_of(pupil)
     if slip is None or reason not in ENDED:
         return GoTo(f"{own}/paper")

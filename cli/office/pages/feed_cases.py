@@ -61,25 +61,25 @@ class ShownFeedCase:
     texts: list[str]
 
 
-def _shown(seen: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
+def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
     """Put a case into words; None for a missing record that this computer lacks or hides."""
-    pupil, held = seen.register.with_pupil(case.pseudonym), seen.history.find(case.pseudonym, case.record)
+    pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
         if record is None:
             return None
-        record = seen.history.newest(record)
+        record = view.history.newest(record)
     in_ledger = say("not on this computer") if case.record and held is None else ""
     in_journal = case.written
-    kind = seen.record_schema.kinds.get(case.kind)
+    kind = view.record_schema.kinds.get(case.kind)
     if kind and check_fields(kind, dict(case.fields)):  # forged, or of an older record schema
         in_journal = ", ".join(map(str, case.fields.values()))
     elif kind:
         in_journal = (
-            f"{spoken('title', case.kind)}: {line_of_fields(case.kind, case.fields, seen.record_schema)}"
+            f"{spoken('title', case.kind)}: {line_of_fields(case.kind, case.fields, view.record_schema)}"
         )
     if record is not None:
-        in_ledger = f"{spoken('title', record.kind)}: {line_about(record, seen.record_schema)}"
+        in_ledger = f"{spoken('title', record.kind)}: {line_about(record, view.record_schema)}"
     return ShownFeedCase(
         name=case.name,
         source=source,
@@ -90,12 +90,12 @@ def _shown(seen: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
     )
 
 
-def journal_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
+def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     """Return the number of open cases, and each source that fails or is silent with its last good run."""
     now_ms = int(office.now().timestamp() * 1000)
-    lists = [item for sent in received_lists(seen.store).values() for item in sent.items()]
+    lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]
     return {
-        "cases": len(open_cases(seen.store)),
+        "cases": len(open_cases(view.store)),
         "failing": [
             (source, listed.read_ms or listed.tried_ms)
             for source, listed in lists
@@ -107,11 +107,11 @@ def journal_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
 @routes.get("journal")
 def show_cases(office: Office, _: PageRequest) -> Answer:
     """Show the open cases by their reason, each with a box to tick."""
-    seen, groups = office.seen(), []
-    cases = sorted(open_cases(seen.store), key=lambda listed: listed.case.pseudonym)
+    view, groups = office.view(), []
+    cases = sorted(open_cases(view.store), key=lambda listed: listed.case.pseudonym)
     for reason, (heading, button) in _GROUPS.items():
         of_reason = [listed for listed in cases if listed.case.reason == reason]
-        rows = [row for source, case in of_reason[:SHOWN_MAX] if (row := _shown(seen, source, case))]
+        rows = [row for source, case in of_reason[:SHOWN_MAX] if (row := _shown(view, source, case))]
         if rows:
             rows.sort(key=lambda row: (row.pupil, row.in_journal, row.in_ledger))
             groups.append(
@@ -127,10 +127,10 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
 
 
 @routes.post("journal/decide")
-def decide(office: Office, sent: PageRequest) -> Job:
+def decide(office: Office, request: PageRequest) -> Job:
     """Let the ledger follow the journal in the ticked cases, or leave the ledger unchanged."""
-    choice, _, which = sent.text("do").partition(":")
-    names = sent.text("listed").split() if which.startswith("all") else sent.texts("case")
+    choice, _, which = request.text("do").partition(":")
+    names = request.text("listed").split() if which.startswith("all") else request.texts("case")
     if not names:
         raise Usage("tick at least one row")
     session = yield say("The school's journal")

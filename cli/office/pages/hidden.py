@@ -32,9 +32,9 @@ class ShownCase:
     """The day (ISO) on which the records were hidden."""
 
 
-def _shown(seen: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
+def _shown(view: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
     """Put cases into words, sorted by class and name."""
-    pupils = {pupil.pseudonym: pupil for pupil in (*seen.register.withdrawn, *seen.register.pupils.values())}
+    pupils = {pupil.pseudonym: pupil for pupil in (*view.register.withdrawn, *view.register.pupils.values())}
     shown = [
         ShownCase(
             case=case,
@@ -53,20 +53,20 @@ def _shown(seen: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
 @routes.get("hidden")
 def show_cases(office: Office, _: PageRequest) -> Answer:
     """Show all cases, each with a box to tick."""
-    seen = office.seen()
-    return page("hidden.html", cases=_shown(seen, seen.cases), is_asked=False)
+    view = office.view()
+    return page("hidden.html", cases=_shown(view, view.cases), is_asked=False)
 
 
 @routes.post("hidden/decide")
-def decide(office: Office, sent: PageRequest) -> Job:
+def decide(office: Office, request: PageRequest) -> Job:
     """Keep the records of the chosen cases, or destroy them after a second question."""
-    choice = sent.text("do")
-    names = sent.text("listed").split() if choice == "keep_all" else sent.texts("case")
+    choice = request.text("do")
+    names = request.text("listed").split() if choice == "keep_all" else request.texts("case")
     if not names:
         raise Usage("tick at least one pupil")
     if choice == "ask":
-        seen, wanted = office.seen(), set(names)
-        cases = _shown(seen, (case for case in seen.cases if case.name in wanted))
+        view, wanted = office.view(), set(names)
+        cases = _shown(view, (case for case in view.cases if case.name in wanted))
         return page("hidden.html", cases=cases, is_asked=True)
     session = yield say("Hidden records")
     erasures = erasures_of(session)

@@ -76,50 +76,50 @@ class MarkColumn:
 
 
 @routes.post("marks/{class}/{year}", class_of_year_in)
-def type_marks(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
+def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
-    column = _column_of(office, sent, school_class)
+    column = _column_of(office, request, school_class)
     if column is None:
-        return GoTo(f"class/{sent.text('class')}")
-    if not sent.text("check"):
+        return GoTo(f"class/{request.text('class')}")
+    if not request.text("check"):
         return _column_page(office, column, {})
     session = yield say("Asking the server")
     return _propose_marks(office, session, column)
 
 
-def _column_of(office: Office, sent: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
+def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
     """Return the column that a form names, with the typed marks; None without a subject or pupils."""
-    seen, term, named = office.seen(), sent.text("term"), clean(sent.text("subject"))
-    book, end = chosen_book(office, sent)
-    marks, subject = book.of_class(school_class, end), seen.lists.subject(named) or named
+    view, term, named = office.view(), request.text("term"), clean(request.text("subject"))
+    book, end = chosen_book(office, request)
+    marks, subject = book.of_class(school_class, end), view.lists.subject(named) or named
     if marks is None or not subject or term not in book.terms:
         return None
     pupils = [row.pupil for row in marks.pupils if not row.left]
     of_subject = [
         (pseudonym, mark.term, held.record)
-        for pseudonym, records in seen.in_year(pupils, book.year).items()
+        for pseudonym, records in view.in_year(pupils, book.year).items()
         for held in records
         if (mark := given_mark(held.record)) and mark.subject == subject
     ]
     recorded = {pseudonym: record for pseudonym, its_term, record in of_subject if its_term == term}
-    similar = [*recorded.values()] or [record for *_, record in of_subject] or seen.recent(MARKS)
+    similar = [*recorded.values()] or [record for *_, record in of_subject] or view.recent(MARKS)
     year_path = book.year.replace("/", "-")
     return MarkColumn(
         class_name=school_class.name,
-        class_page=f"class/{sent.text('class')}/{year_path}/{term}",
-        form=f"marks/{sent.text('class')}/{year_path}",
+        class_page=f"class/{request.text('class')}/{year_path}/{term}",
+        form=f"marks/{request.text('class')}/{year_path}",
         year=book.year,
         term=term,
         subject=subject,
-        scale=sent.text("scale") or (similar[-1].fields["scale"] if similar else ""),
-        cells=[_cell_of(sent, pupil, recorded.get(pupil.pseudonym)) for pupil in pupils],
+        scale=request.text("scale") or (similar[-1].fields["scale"] if similar else ""),
+        cells=[_cell_of(request, pupil, recorded.get(pupil.pseudonym)) for pupil in pupils],
     )
 
 
-def _cell_of(sent: PageRequest, pupil: Pupil, recorded: Record | None) -> MarkCell:
+def _cell_of(request: PageRequest, pupil: Pupil, recorded: Record | None) -> MarkCell:
     address = in_address(pupil.pseudonym)
-    if f"mark-{address}" in sent.fields:
-        was, typed = sent.text(f"was-{address}"), clean(sent.text(f"mark-{address}"))
+    if f"mark-{address}" in request.fields:
+        was, typed = request.text(f"was-{address}"), clean(request.text(f"mark-{address}"))
     else:
         was = typed = recorded.fields["value"] if recorded else ""
     return MarkCell(pupil=pupil, address=address, recorded=recorded, was=was, typed=typed)
@@ -127,14 +127,14 @@ def _cell_of(sent: PageRequest, pupil: Pupil, recorded: Record | None) -> MarkCe
 
 def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]) -> Page:
     """Return the form with the column. ``faults`` are the errors of cells, by pseudonym."""
-    seen = office.seen()
-    kind = seen.record_schema.kinds[MARKS]
+    view = office.view()
+    kind = view.record_schema.kinds[MARKS]
     return page(
         "marks.html",
         column=column,
         faults=faults,
         scales=kind.schema["properties"]["scale"]["enum"],
-        marks=marks_of(kind, column.scale, seen.lists),
+        marks=marks_of(kind, column.scale, view.lists),
         status=422 if faults else 200,
     )
 
@@ -144,11 +144,11 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
     changed = [cell for cell in column.cells if cell.typed != cell.was]
     new = [(cell.pupil, column.fields(cell.typed)) for cell in changed if cell.typed and not cell.recorded]
     listed = check_typed(session, MARKS, new, column.title)
-    mends, faults = _corrections(session, column, changed)
+    corrections, faults = _corrections(session, column, changed)
     faults |= {pupil.pseudonym: refusal_text(problem) for pupil, problem in listed.problems}
     if faults:
         return _column_page(office, column, faults)
-    check_mends(session, [mend for _, mend in mends])
+    check_mends(session, [correction for _, correction in corrections])
     shown = ProposalTexts(
         title=column.title,
         about=say("Class {name}", column.class_name),
@@ -158,12 +158,14 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
     )
     rows = [
         *(
-            (office.name_of(pupil), mark_text(mend.old.fields), mark_text(mend.new[0].fields))
-            for pupil, mend in mends
+            (office.name_of(pupil), mark_text(correction.old.fields), mark_text(correction.new[0].fields))
+            for pupil, correction in corrections
         ),
         *((office.name_of(pupil), "", mark_text(record.fields)) for pupil, record in listed.new),
     ]
-    return _propose_list(office, session, shown, listed, rows, [mend.new[0] for _, mend in mends])
+    return _propose_list(
+        office, session, shown, listed, rows, [correction.new[0] for _, correction in corrections]
+    )
 
 
 def _corrections(
@@ -171,20 +173,20 @@ def _corrections(
 ) -> tuple[list[tuple[Pupil, MendedRecord]], dict[bytes, str]]:
     """Return the corrections for changed cells that have a mark, and the errors by pseudonym."""
     cells = [(cell, cell.recorded) for cell in changed if cell.recorded]
-    mender = Corrector(session)
-    mends, faults = list[tuple[Pupil, MendedRecord]](), dict[bytes, str]()
+    corrector = Corrector(session)
+    corrections, faults = list[tuple[Pupil, MendedRecord]](), dict[bytes, str]()
     for cell, old in cells:
         if not cell.typed:
             faults[cell.pupil.pseudonym] = say("To take a mark back, press it in the table of the class.")
             continue
         try:
             values = {"value": cell.typed, "scale": column.scale}
-            mend = mender.correct(old, values, DEFAULT_REASON, column.title)
-            check_mends(session, [mend], offline=True)
-            mends += [(cell.pupil, mend)] if mend.new else []
+            correction = corrector.correct(old, values, DEFAULT_REASON, column.title)
+            check_mends(session, [correction], offline=True)
+            corrections += [(cell.pupil, correction)] if correction.new else []
         except ListRefused as error:
             faults[cell.pupil.pseudonym] = refusal_text(error.problems[0])
-    return mends, faults
+    return corrections, faults
 
 
 def _propose_list(
@@ -219,32 +221,32 @@ def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
 
 
 @routes.post("achievement/{class}")
-def choose_kind(office: Office, sent: PageRequest) -> Answer:
+def choose_kind(office: Office, request: PageRequest) -> Answer:
     """Lead to the form for an achievement of the chosen kind."""
-    return GoTo(f"achievement/{sent.text('class')}/{sent.text('kind')}")
+    return GoTo(f"achievement/{request.text('class')}/{request.text('kind')}")
 
 
 @routes.form("achievement/{class}/{kind}")
-def add_achievement(office: Office, sent: PageRequest) -> Job:
+def add_achievement(office: Office, request: PageRequest) -> Job:
     """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
-    seen, kind = office.seen(), sent.text("kind")
-    if kind not in achievement_kinds(seen):
+    view, kind = office.view(), request.text("kind")
+    if kind not in achievement_kinds(view):
         return NOTHING
-    ticked, typed = set(" ".join(sent.texts("chosen")).split()), typed_in(sent)
-    pupils = [pupil for pupil in seen.register.pupils.values() if in_address(pupil.pseudonym) in ticked]
-    if not (typed and pupils) or sent.text("change"):
-        return _achievement_page(office, sent, ticked, ())
+    ticked, typed = set(" ".join(request.texts("chosen")).split()), typed_in(request)
+    pupils = [pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked]
+    if not (typed and pupils) or request.text("change"):
+        return _achievement_page(office, request, ticked, ())
     values = {f"{FIELD}{name}": text for name, text in typed.items()}
     shown = ProposalTexts(
         title=spoken("title", kind),
-        back=f"class/{sent.text('class')}",
-        form=f"achievement/{sent.text('class')}/{kind}",
+        back=f"class/{request.text('class')}",
+        form=f"achievement/{request.text('class')}/{kind}",
         typed={**values, "chosen": " ".join(ticked)},
     )
     session = yield say("Asking the server")
     listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
     if listed.problems:
-        return _achievement_page(office, sent, ticked, listed.problems)
+        return _achievement_page(office, request, ticked, listed.problems)
     rows = [
         (office.name_of(pupil), "", line_about(record, session.record_schema)) for pupil, record in listed.new
     ]
@@ -252,10 +254,10 @@ def add_achievement(office: Office, sent: PageRequest) -> Job:
 
 
 def _achievement_page(
-    office: Office, sent: PageRequest, ticked: set[str], problems: Sequence[tuple[Pupil, CellProblem]]
+    office: Office, request: PageRequest, ticked: set[str], problems: Sequence[tuple[Pupil, CellProblem]]
 ) -> Page:
-    seen, kind, typed = office.seen(), sent.text("kind"), typed_in(sent)
-    fields = fields_of(seen.record_schema.kinds[kind], seen.recent(kind), office.today, seen.lists)
+    view, kind, typed = office.view(), request.text("kind"), typed_in(request)
+    fields = fields_of(view.record_schema.kinds[kind], view.recent(kind), office.today, view.lists)
     names = {field.name for field in fields}
     of_fields = [problem for _, problem in problems if problem.column in names]
     faults = _by_text(
@@ -266,15 +268,15 @@ def _achievement_page(
     return page(
         "achievement_form.html",
         title=spoken("title", kind),
-        form=f"achievement/{sent.text('class')}/{kind}",
-        own_class=sent.text("class"),
+        form=f"achievement/{request.text('class')}/{kind}",
+        own_class=request.text("class"),
         fields=filled(fields, typed, ListRefused(of_fields) if of_fields else None),
         faults=faults,
         ticked=ticked,
         classes=[
             (school_class.name, class_address(school_class), pupils)
-            for school_class in classes_of(seen.register)
-            for pupils in [[pupil for pupil in of_class(seen.register, school_class) if pupil.is_here]]
+            for school_class in classes_of(view.register)
+            for pupils in [[pupil for pupil in of_class(view.register, school_class) if pupil.is_here]]
         ],
         status=422 if faults or of_fields else 200,
     )

@@ -11,7 +11,7 @@ from cli.office.pages.enrolment import last_notice, shown_notice
 from cli.office.pages.pupils import class_address, class_of, in_order
 from cli.office.pages.signing import ProposalTexts, propose, refusal_text, refuse
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page
-from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.render import day, word
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
@@ -57,7 +57,7 @@ class ClassSteps:
 
 
 def _draft_of(office: Office, session: Session | None = None) -> YearDraft:
-    source = session or office.seen()
+    source = session or office.view()
     return read_draft(source.store, source.register, source.record_schema, office.today)
 
 
@@ -84,31 +84,31 @@ def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
 
 
 @routes.get("year")
-def show_year(office: Office, sent: PageRequest) -> Answer:
+def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the draft, and the steps that can be signed."""
     return _page(office, _draft_of(office))
 
 
-def _page(office: Office, draft: YearDraft, *, trouble: Trouble | None = None) -> Page:
-    seen = office.seen()
-    here = in_order(pupil for pupil in seen.register.pupils.values() if pupil.is_here)
+def _page(office: Office, draft: YearDraft, *, error: ErrorMessage | None = None) -> Page:
+    view = office.view()
+    here = in_order(pupil for pupil in view.register.pupils.values() if pupil.is_here)
     year_end = date(draft.year + 1, 6, 30)
     rights_end = office.last_day_of_rights(lambda day: day < year_end)
     return page(
         "new_year.html",
         draft=draft,
-        classes=_class_steps(seen.register, draft),
-        exit_types=seen.record_schema.kinds["transfer"].schema["properties"]["exit_type"]["enum"],
-        progress=progress_of(seen.register, draft, office.today),
+        classes=_class_steps(view.register, draft),
+        exit_types=view.record_schema.kinds["transfer"].schema["properties"]["exit_type"]["enum"],
+        progress=progress_of(view.register, draft, office.today),
         unlisted=_unlisted(here, draft),
         overtaken=[pupil for pupil in here if pupil.pseudonym in draft.overtaken],
         repeating=[pupil for pupil in here if draft.is_repeating(pupil)],
         next_from=date(draft.year + 1, PREPARED_FROM_MONTH, 1),
-        notice=last_notice(seen) if draft.newcomers else None,
+        notice=last_notice(view) if draft.newcomers else None,
         rights_end=rights_end,
         needs_renewal=rights_end is not None and rights_end < year_end,
-        trouble=trouble,
-        status=422 if trouble else 200,
+        error=error,
+        status=422 if error else 200,
     )
 
 
@@ -123,44 +123,44 @@ def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
 
 
 @routes.post("year")
-def save_draft(office: Office, sent: PageRequest) -> Job:
+def save_draft(office: Office, request: PageRequest) -> Job:
     """Store the days and the steps in the form. Nothing is signed."""
     session = yield say("Saving the draft")
-    draft = _typed_draft(sent, session.register, _draft_of(office, session))
+    draft = _typed_draft(request, session.register, _draft_of(office, session))
     try:
         check_draft(draft)
     except Usage as error:
-        return _page(office, replace(draft, is_saved=False), trouble=trouble_of(error))
+        return _page(office, replace(draft, is_saved=False), error=describe_error(error))
     write_draft(session.store, draft)
     return GoTo(PAGE, Message(say("The draft is saved. Nothing is signed yet.")))
 
 
-def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
+def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
     """Return the draft with the values in the form.
 
     A pupil whom the form lacks, or has in another class than the class register, keeps the step.
     """
     steps = dict(draft.steps)
     for shown in _class_steps(register, draft):
-        usual = _typed_step(sent, shown.address, shown.step)
+        usual = _typed_step(request, shown.address, shown.step)
         for pupil, step in shown.pupils:
             address = f"{shown.address}-{in_address(pupil.pseudonym)}"
-            if f"to-{address}" in sent.fields:
-                own = _typed_step(sent, address, step)
+            if f"to-{address}" in request.fields:
+                own = _typed_step(request, address, step)
                 has_own_way = own.class_name or own.exit_type
                 steps[pupil.pseudonym] = own if has_own_way else usual._replace(day=own.day or usual.day)
-    unlisted, answer = _unlisted(register.pupils.values(), draft), sent.text("unlisted")
+    unlisted, answer = _unlisted(register.pupils.values(), draft), request.text("unlisted")
     if answer not in ("", STAY):
         unchanged = (
             pupil for pupil in unlisted if steps.get(pupil.pseudonym) == draft.steps.get(pupil.pseudonym)
         )
         steps |= {pupil.pseudonym: Step(exit_type=answer) for pupil in unchanged}
-    dropped = sent.texts("dropped")
+    dropped = request.texts("dropped")
     return replace(
         draft,
         is_saved=True,
-        last_day=sent.text("last_day") or draft.last_day,
-        first_day=sent.text("first_day") or draft.first_day,
+        last_day=request.text("last_day") or draft.last_day,
+        first_day=request.text("first_day") or draft.first_day,
         steps=steps,
         newcomers=tuple(child for child in draft.newcomers if in_address("/".join(child)) not in dropped),
         unlisted=() if answer else draft.unlisted,
@@ -168,13 +168,13 @@ def _typed_draft(sent: PageRequest, register: Register, draft: YearDraft) -> Yea
     )
 
 
-def _typed_step(sent: PageRequest, address: str, shown: Step) -> Step:
+def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     """Return the step in a row of the form.
 
     If the row has a class and a way of leaving, the changed field counts.
     """
-    class_name, exit_type = clean(sent.text(f"to-{address}")), sent.text(f"exit-{address}")
-    own_day = sent.text(f"day-{address}")
+    class_name, exit_type = clean(request.text(f"to-{address}")), request.text(f"exit-{address}")
+    own_day = request.text(f"day-{address}")
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
     if own_day == shown.day and is_leaving != bool(shown.exit_type):
         own_day = ""  # a first day is no last day
@@ -182,9 +182,9 @@ def _typed_step(sent: PageRequest, address: str, shown: Step) -> Step:
 
 
 @routes.post("year/check")
-def check_step(office: Office, sent: PageRequest) -> Job:
+def check_step(office: Office, request: PageRequest) -> Job:
     """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
-    name, notice = sent.text("step"), shown_notice(office, sent)
+    name, notice = request.text("step"), shown_notice(office, request)
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)
     session = yield say("Asking the server")

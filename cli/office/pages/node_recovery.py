@@ -21,22 +21,22 @@ DAYS_UNRECORDED = 30
 """Days after a restore in which the first page names the pupils whose forms did not come back."""
 
 
-def restore_alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
+def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     """Collect for the first page whether the school waits, and the pupils whom the restore concerns."""
-    report = LOSS_REPORT.read(seen.store)
+    report = LOSS_REPORT.read(view.store)
     is_recent = report.waits or day_number(office.now().date()) <= report.day + DAYS_UNRECORDED
-    unrecorded = UNRECORDED_PUPILS.get(seen.store, report.loss) if is_recent else None
+    unrecorded = UNRECORDED_PUPILS.get(view.store, report.loss) if is_recent else None
     return {
         "on": day_of(report.day).isoformat(),
         "waits": report.waits,
-        "suspended": _pupils(seen, report.suspended),
-        "unrecorded": _pupils(seen, unrecorded or ()),
+        "suspended": _pupils(view, report.suspended),
+        "unrecorded": _pupils(view, unrecorded or ()),
     }
 
 
-def _pupils(seen: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str, str]]:
+def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str, str]]:
     """Return the name and the page of each pupil. A pupil whom the class register lacks has no page."""
-    pupils = [seen.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
+    pupils = [view.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
     return sorted(
         (f"{pupil.name}, {pupil.class_name}", f"{path_of(pupil)}/paper")
         if pupil
@@ -46,25 +46,25 @@ def _pupils(seen: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
 
 
 @routes.post("restore/slips")
-def show_slips(office: Office, sent: PageRequest) -> Job:
+def show_slips(office: Office, request: PageRequest) -> Job:
     """Fetch and show the school's slips that the node takes to be in force."""
-    seen = office.seen()
+    view = office.view()
     session = yield say("Asking the server")
     session.look_after()
     listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
-    rows = [(*_pupils(seen, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
+    rows = [(*_pupils(view, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
     return page(
         "slip_list.html", title=say("The slips of the school"), rows=sorted(rows), listed=office.keep(listed)
     )
 
 
 @routes.post("restore/confirm", kept_as("listed", SlipList))
-def confirm_list(office: Office, sent: PageRequest, listed: SlipList) -> Job:
+def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
     """Confirm the list of slips that the user has seen."""
     session = yield say("Confirming the list of slips")
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
-        told = Message(say("Now a colleague has to confirm the same list."), "wait")
+        message = Message(say("Now a colleague has to confirm the same list."), "wait")
     else:
-        told = Message(say("The families' slips, shares and links work again."))
+        message = Message(say("The families' slips, shares and links work again."))
     session.fetch_losses()
-    return GoTo("classes", told)
+    return GoTo("classes", message)

@@ -29,16 +29,16 @@ def page_of(worker: Worker, number: str) -> Answer:
 
 
 @routes.get("work/{number}")
-def show_progress(office: Office, sent: PageRequest) -> Answer:
+def show_progress(office: Office, request: PageRequest) -> Answer:
     """Show the progress or the result of a background job on the workspace."""
-    return page_of(office.worker, sent.text("number"))
+    return page_of(office.worker, request.text("number"))
 
 
 @routes.post("offline")
-def go_on_offline(office: Office, sent: PageRequest) -> Answer:
+def go_on_offline(office: Office, request: PageRequest) -> Answer:
     """Cancel the requests to the node, so that the work goes on without an answer. Signed entries wait."""
     running = office.worker.running
     if running is None:
         return GoTo("classes")
-    running.line.cancel()
+    running.cancel.cancel()
     return GoTo(f"work/{running.number}")

@@ -14,37 +14,37 @@ routes = Routes()
 
 
 @routes.get("settings")
-def show_settings(office: Office, sent: PageRequest) -> Answer:
+def show_settings(office: Office, request: PageRequest) -> Answer:
     """Show the settings page: the user's preferences, public key, workspace data and number of colleagues."""
-    seen = office.seen()
+    view = office.view()
     return page(
         "settings.html",
-        key=seen.own_key.hex(),
-        settings=seen.workspace.settings,
-        colleagues=len(seen.colleagues.all),
+        key=view.own_key.hex(),
+        settings=view.workspace.settings,
+        colleagues=len(view.colleagues.all),
         minutes=LOCK_AFTER_MIN,
     )
 
 
 @routes.post("settings")
-def save(office: Office, sent: PageRequest) -> Answer:
+def save(office: Office, request: PageRequest) -> Answer:
     """Store the language and the minutes until the automatic lock from the settings form."""
-    language = next((code for code in LANGUAGES if code == sent.text("language")), None)
-    minutes = next(choice for choice in LOCK_AFTER_MIN if str(choice) == sent.text("minutes"))
+    language = next((code for code in LANGUAGES if code == request.text("language")), None)
+    minutes = next(choice for choice in LOCK_AFTER_MIN if str(choice) == request.text("minutes"))
     office.prefer(replace(office.preferences, language=language, lock_after_min=minutes))
     return GoTo("settings")
 
 
 @routes.post("language", is_free=True)
-def set_language(office: Office, sent: PageRequest) -> Answer:
+def set_language(office: Office, request: PageRequest) -> Answer:
     """Store the chosen language in the user's preferences, and redirect to the same page."""
-    wanted = next(code for code in LANGUAGES if code == sent.text("language"))
+    wanted = next(code for code in LANGUAGES if code == request.text("language"))
     office.prefer(replace(office.preferences, language=wanted))
-    return GoTo(sent.page)
+    return GoTo(request.page)
 
 
 @routes.post("settings/keys")
-def show_keys(office: Office, sent: PageRequest) -> Job:
+def show_keys(office: Office, request: PageRequest) -> Job:
     """Show the keys with rights to the school's records, each with its last day."""
     session = yield say("Asking the server")
     rights = sorted(
@@ -57,7 +57,7 @@ def show_keys(office: Office, sent: PageRequest) -> Job:
 
 
 @routes.post("quit", is_free=True, is_quick=True)
-def quit_program(office: Office, sent: PageRequest) -> Answer:
+def quit_program(office: Office, request: PageRequest) -> Answer:
     """End the program. Entries that the node does not have yet are sent after the next start."""
     office.quit()
     return ENDED

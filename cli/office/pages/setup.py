@@ -7,7 +7,7 @@ the registrar. The module also helps after a forgotten passphrase.
 from __future__ import annotations
 
 from cli.office.web.answers import ENDED, Answer, GoTo, Page, PageRequest, page
-from cli.office.web.errors import Trouble, trouble_of
+from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.jobs import Work
 from cli.office.web.routes import Job, Routes, Screen
 from cli.office.web.state import PATIENCE_S, Office
@@ -33,62 +33,62 @@ ASIDE = Sentence("archive the folder")
 
 def only_without_key(screen: Screen) -> Screen:
     """Wrap a page function, so that it runs only while this computer has no staff key; else redirect."""
-    return lambda office, sent: GoTo("classes") if office.workspace else screen(office, sent)
+    return lambda office, request: GoTo("classes") if office.workspace else screen(office, request)
 
 
-def show_form(office: Office, sent: PageRequest) -> Answer:
+def show_form(office: Office, request: PageRequest) -> Answer:
     """Show the set-up form: invitation and school from the registrar, and a new passphrase."""
     return page("first.html", invitation="", unit="", is_issuer="")
 
 
-def make_key(office: Office, sent: PageRequest) -> Answer:
+def make_key(office: Office, request: PageRequest) -> Answer:
     """Check the node against the invitation, make the user's key and workspace, and ask for rights."""
-    typed = {name: sent.text(name) for name in ("invitation", "unit", "is_issuer")}
+    typed = {name: request.text(name) for name in ("invitation", "unit", "is_issuer")}
     try:
         invitation = parse_invitation(typed["invitation"])
-        unit, passphrase = check_unit(typed["unit"]), _passphrase(sent)
+        unit, passphrase = check_unit(typed["unit"]), _passphrase(request)
     except LedgerError as error:
-        return page("first.html", trouble=trouble_of(error), **typed, status=422)
+        return page("first.html", error=describe_error(error), **typed, status=422)
 
     def do(shown: Work) -> Answer:
         """Check the node, make the key, and leave the request at the node."""
         try:
             with shown.progress() as step:
-                node = checked_node(invitation, step, shown.line)
+                node = checked_node(invitation, step, shown.cancel)
             workspace = make_joined_workspace(
                 office.home, node, passphrase, unit=unit, is_issuer=bool(typed["is_issuer"])
             )
         except LedgerError as error:
-            return page("first.html", trouble=_node_trouble(error), **typed)
+            return page("first.html", error=_describe_node_error(error), **typed)
         office.unlock(passphrase)
         try:
-            ask_for_rights(workspace, lambda: workspace.unlock(passphrase), office.now().date(), shown.line)
+            ask_for_rights(workspace, lambda: workspace.unlock(passphrase), office.now().date(), shown.cancel)
         except LedgerError as error:
-            return _key_page(office, trouble_of(error))
+            return _key_page(office, describe_error(error))
         return GoTo("first/key")
 
     return GoTo(f"check/{office.visitors.begin(say('Making your key'), do).number}")
 
 
 @routes.get("first/key", needs_node=False)
-def show_key(office: Office, sent: PageRequest) -> Answer:
+def show_key(office: Office, request: PageRequest) -> Answer:
     """Show the check code that the registrar needs, and the user's public key."""
     return _key_page(office)
 
 
-def _key_page(office: Office, trouble: Trouble | None = None) -> Page:
+def _key_page(office: Office, error: ErrorMessage | None = None) -> Page:
     workspace, asked = open_workspace(office.home), kept_request(office.home)
     return page(
         "key.html",
         key=workspace.public_key().hex(),
         settings=workspace.settings,
         code=asked and asked.check_code,
-        trouble=trouble,
+        error=error,
     )
 
 
 @routes.post("first/look")
-def check_grant(office: Office, sent: PageRequest) -> Job:
+def check_grant(office: Office, request: PageRequest) -> Job:
     """Ask the node whether the registrar has granted rights to the user's key."""
     session = yield say("Asking the server")
     office.fetch_keys(session)
@@ -99,15 +99,15 @@ def check_grant(office: Office, sent: PageRequest) -> Job:
 
 
 @routes.get("connect", needs_node=False)
-def show_node_form(office: Office, sent: PageRequest) -> Answer:
+def show_node_form(office: Office, request: PageRequest) -> Answer:
     """Show the form for the address of the agency's node."""
     return _node_form(office)
 
 
 @routes.post("connect", needs_node=False)
-def connect(office: Office, sent: PageRequest) -> Answer:
+def connect(office: Office, request: PageRequest) -> Answer:
     """Connect the workspace to the typed address or invitation, or update the keys of a known node."""
-    typed = sent.text("url")
+    typed = request.text("url")
 
     def do(shown: Work) -> Answer:
         """Check the node, and store its address and keys."""
@@ -115,10 +115,10 @@ def connect(office: Office, sent: PageRequest) -> Answer:
         try:
             invitation = invitation_for(workspace, _address(typed))
             with workspace.locked(PATIENCE_S), shown.progress() as step:
-                node = checked_node(invitation, step, shown.line)
+                node = checked_node(invitation, step, shown.cancel)
                 connect_workspace(workspace, node.source, node.target, node.versions)
         except LedgerError as error:
-            return _node_form(office, typed, _node_trouble(error))
+            return _node_form(office, typed, _describe_node_error(error))
         office.note_contact(is_there=True)
         return GoTo("classes")
 
@@ -126,7 +126,7 @@ def connect(office: Office, sent: PageRequest) -> Answer:
 
 
 @routes.get("lost", is_free=True)
-def show_lost_passphrase(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> Answer:
+def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessage | None = None) -> Answer:
     """Explain the steps after a forgotten passphrase, and how many unsent entries would be lost."""
     workspace = office.workspace
     if workspace is None:
@@ -137,38 +137,38 @@ def show_lost_passphrase(office: Office, sent: PageRequest, trouble: Trouble | N
         key=workspace.public_key().hex(),
         unsent=unsent,
         words=ASIDE,
-        trouble=trouble,
-        status=422 if trouble else 200,
+        error=error,
+        status=422 if error else 200,
     )
 
 
 @routes.post("lost", is_free=True)
-def begin_anew(office: Office, sent: PageRequest) -> Answer:
+def begin_anew(office: Office, request: PageRequest) -> Answer:
     """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
-    if " ".join(sent.text("words").casefold().split()) != translated(ASIDE):
-        wrong = Trouble(text=say("Nothing was done: you typed other words."))
-        return show_lost_passphrase(office, sent, wrong)
+    if " ".join(request.text("words").casefold().split()) != translated(ASIDE):
+        wrong = ErrorMessage(text=say("Nothing was done: you typed other words."))
+        return show_lost_passphrase(office, request, wrong)
     workspace = open_workspace(office.home)
     office.call_at_end(lambda: put_aside(workspace))
     office.quit()
     return ENDED
 
 
-def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
+def _node_form(office: Office, typed: str = "", error: ErrorMessage | None = None) -> Page:
     """Return the page that asks for the node's address, filled with the ``typed`` or else the stored
     address."""
     workspace = office.workspace
     url = typed or (workspace.settings.url if workspace else "")
     missing = workspace.database_path if workspace and workspace.settings.url and office.first_step else None
-    return page("connect.html", url=url, trouble=trouble, missing=missing)
+    return page("connect.html", url=url, error=error, missing=missing)
 
 
-def _passphrase(sent: PageRequest) -> str:
+def _passphrase(request: PageRequest) -> str:
     """Return the new passphrase from the set-up form, exactly as it was typed.
 
     Raises `Malformed` if the passphrase is too short, or if the second input differs.
     """
-    passphrase, repeated = (next(iter(sent.texts(name)), "") for name in ("passphrase", "again"))
+    passphrase, repeated = (next(iter(request.texts(name)), "") for name in ("passphrase", "again"))
     check_new_passphrase(passphrase)
     if passphrase != repeated:
         raise Malformed("The two passphrases are not the same: type both again.")
@@ -182,37 +182,37 @@ def _address(typed: str) -> str:
     return typed if "://" in typed else f"https://{typed}"
 
 
-def _node_trouble(error: LedgerError) -> Trouble:
+def _describe_node_error(error: LedgerError) -> ErrorMessage:
     """Return the error that the page shows if the node could not be checked."""
     if isinstance(error, VerificationError):
-        return Trouble(
+        return ErrorMessage(
             text=say("The server at this address does not show the ledger that you were invited to."),
             todo=say("Call the registrar, and ask for the invitation again."),
         )
-    return trouble_of(error)
+    return describe_error(error)
 
 
 @routes.get("", is_free=True)
-def start(office: Office, sent: PageRequest) -> Answer:
+def start(office: Office, request: PageRequest) -> Answer:
     """Lead from the address of the office to the first page."""
     return GoTo("classes")
 
 
 @routes.post("unlock", is_free=True)
-def unlock(office: Office, sent: PageRequest) -> Answer:
+def unlock(office: Office, request: PageRequest) -> Answer:
     """Open the office with the passphrase, and lead to the page that the user wanted.
 
     After a wrong passphrase that page asks again.
     """
     try:
-        office.unlock(next(iter(sent.texts("passphrase")), ""))
+        office.unlock(next(iter(request.texts("passphrase")), ""))
     except WrongPassphrase as error:
-        office.note_refusal(trouble_of(error))
-    return GoTo(sent.page)
+        office.note_refusal(describe_error(error))
+    return GoTo(request.page)
 
 
 @routes.post("lock", is_free=True, is_quick=True)
-def lock(office: Office, sent: PageRequest) -> Answer:
+def lock(office: Office, request: PageRequest) -> Answer:
     """Lock the office. Only the passphrase opens it again."""
     office.lock()
     return GoTo("classes")

@@ -54,19 +54,19 @@ class PrintJob:
 
 
 @routes.post("slips", class_in)
-def make_for_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> Job:
+def make_for_class(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Make printable access slips for the families in a class that have none."""
     session = yield say("Making slips")
     here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
     missing = without_slip(session.store, here, session.now().date())
-    back = f"class/{sent.text('class')}"
+    back = f"class/{request.text('class')}"
     return _make_and_print(office, session, missing, say("Slips: {name}", school_class.name), back)
 
 
 @routes.form("pupils/{pupil}/slip", pupil_in)
-def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
+def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask why a pupil's family needs an access slip. Then end the old slip, make a new slip, or both."""
-    said, own = sent.text("happened"), path_of(pupil)
+    said, own = request.text("happened"), path_of(pupil)
     if said not in ("first", *SORTS, *ENDED):
         return _ask_what_happened(pupil)
     session = yield say("Making slips")
@@ -74,7 +74,7 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
     if said in ENDED:
         slips = [slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"]]
         is_clear = len(slips) == 1 and slips[0]["holder"] == "guardian"
-        ended = [slip for slip in slips if is_clear or in_address(slip["record"]) == sent.text("slip")]
+        ended = [slip for slip in slips if is_clear or in_address(slip["record"]) == request.text("slip")]
         if slips and not ended:
             return _ask_what_happened(pupil, said, slips)
         for slip in ended:
@@ -88,7 +88,7 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Job:
 
 
 @routes.get("pupils/{pupil}/slip/renamed", pupil_in)
-def offer_after_renaming(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def offer_after_renaming(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Offer a new slip, because a slip vouches for the name that the pupil had at the time of printing."""
     return pupil_page("renamed.html", pupil, title=say("The name is changed."))
 
@@ -140,18 +140,18 @@ def _make_and_print(
 
 
 @routes.get("print/{printing}", kept_as("printing", PrintJob))
-def show_sheets(office: Office, sent: PageRequest, printing: PrintJob) -> Answer:
+def show_sheets(office: Office, request: PageRequest, printing: PrintJob) -> Answer:
     """Show the sheets for families, which the office keeps in memory."""
-    languages = family_languages(office.seen().record_schema)
-    return page("print.html", printing=printing, name=sent.text("printing"), languages=languages)
+    languages = family_languages(office.view().record_schema)
+    return page("print.html", printing=printing, name=request.text("printing"), languages=languages)
 
 
 @routes.post("print/{printing}", kept_as("printing", PrintJob))
-def mark_printed(office: Office, sent: PageRequest, printing: PrintJob) -> Job:
+def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Job:
     """Note that the slips are printed, and drop their secrets from memory."""
     session = yield say("Noting which slips are printed")
     confirm_printed(session, printing.slips)
-    office.forget(sent.text("printing"))
+    office.forget(request.text("printing"))
     return GoTo(printing.back, Message(say("Hand out each sheet folded, to the family only.")))
 
 
@@ -159,10 +159,10 @@ def mark_printed(office: Office, sent: PageRequest, printing: PrintJob) -> Job:
 
 
 @routes.post("confirm")
-def show_waiting_request(office: Office, sent: PageRequest) -> Job:
+def show_waiting_request(office: Office, request: PageRequest) -> Job:
     """Find by number a family's request that a colleague entered, and show it for confirmation."""
     session = yield say("Asking the server")
-    return _confirmation_page(office, session, find_waiting(session, sent.text("waiting").lower()))
+    return _confirmation_page(office, session, find_waiting(session, request.text("waiting").lower()))
 
 
 def _confirmation_page(
@@ -174,12 +174,12 @@ def _confirmation_page(
 
 
 @routes.post("confirm/{waiting}", kept_as("waiting", UnconfirmedRequest))
-def confirm(office: Office, sent: PageRequest, found: UnconfirmedRequest) -> Job:
+def confirm(office: Office, request: PageRequest, found: UnconfirmedRequest) -> Job:
     """Confirm a colleague's request as the second member of staff.
 
     If the family has signed a form, the user has to choose the same scanned form as the colleague.
     """
-    scan = sent.files.get("form")
+    scan = request.files.get("form")
     session = yield say("Confirming")
     if found.scan is not None and (scan is None or scan.sha256 != found.scan):
         return _confirmation_page(office, session, found, is_other=True)

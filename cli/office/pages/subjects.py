@@ -13,9 +13,9 @@ from pledger.workspace.store.subjects import SchoolLists
 routes = Routes()
 
 
-def _page(lists: SchoolLists, sent: PageRequest, fault: str = "") -> Page:
+def _page(lists: SchoolLists, request: PageRequest, fault: str = "") -> Page:
     """Return the page with both lists. After a ``fault`` it still has the typed texts."""
-    typed = {name: sent.text(name) for name in ("subject", "marks")}
+    typed = {name: request.text(name) for name in ("subject", "marks")}
     return page(
         "subjects.html",
         lists=lists,
@@ -27,24 +27,24 @@ def _page(lists: SchoolLists, sent: PageRequest, fault: str = "") -> Page:
 
 
 @routes.get("subjects")
-def show_lists(office: Office, sent: PageRequest) -> Answer:
+def show_lists(office: Office, request: PageRequest) -> Answer:
     """Show the subjects and the own marks."""
-    return _page(office.seen().lists, sent)
+    return _page(office.view().lists, request)
 
 
 @routes.post("subjects")
-def change_lists(office: Office, sent: PageRequest) -> Job:
+def change_lists(office: Office, request: PageRequest) -> Job:
     """Add a subject or some marks, or remove a single text."""
     session = yield say("Saving the list")
     try:
-        if removed := sent.text("remove-subject"):
+        if removed := request.text("remove-subject"):
             remove_from_list(session, "subject_title", removed)
-        elif removed := sent.text("remove-mark"):
+        elif removed := request.text("remove-mark"):
             remove_from_list(session, "value", removed)
-        elif marks := sent.text("marks"):
+        elif marks := request.text("marks"):
             add_marks(session, [line for line in marks.splitlines() if line.strip()])
         else:
-            add_subject(session, sent.text("subject"), is_apart=bool(sent.text("is_apart")))
+            add_subject(session, request.text("subject"), is_apart=bool(request.text("is_apart")))
     except Usage as error:
-        return _page(office.seen().lists, sent, error.args[0])
+        return _page(office.view().lists, request, error.args[0])
     return GoTo("subjects")

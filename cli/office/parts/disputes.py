@@ -42,29 +42,29 @@ class DisputedRecord:
         return text
 
 
-def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | None:
+def disputed_record(view: WorkspaceView, record: Record) -> DisputedRecord | None:
     """Return a record with the family's objection; None if there is no objection."""
-    objection = seen.disputed.get(record.hash)
+    objection = view.disputed.get(record.hash)
     if objection is None:
         return None
     return DisputedRecord(
         page=f"pupils/{in_address(record.pseudonym)}/record/{in_address(record.hash)}",
-        line=line_about(record, seen.record_schema),
+        line=line_about(record, view.record_schema),
         value=_mark_in(record),
         right=_mark_in(record, objection.right) if objection.right else "",
         wrong_field=objection.wrong_field,
-        answered_on=seen.answered.get(record.hash, ""),
+        answered_on=view.answered.get(record.hash, ""),
     )
 
 
-def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
+def unanswered(view: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
     """Return the disputed records that the school has neither corrected nor answered, with their pupils."""
     return [
         (pupil, disputed)
-        for record in seen.disputed_records
-        if record.hash not in seen.answered
-        if (pupil := seen.register.with_pupil(record.pseudonym))
-        if (disputed := disputed_record(seen, record))
+        for record in view.disputed_records
+        if record.hash not in view.answered
+        if (pupil := view.register.with_pupil(record.pseudonym))
+        if (disputed := disputed_record(view, record))
     ]
 
 

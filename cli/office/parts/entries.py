@@ -63,62 +63,62 @@ class SignedList:
         return f"signed/{in_address(self.entries[0])}"
 
 
-def all_signed(seen: WorkspaceView) -> list[SignedList]:
+def all_signed(view: WorkspaceView) -> list[SignedList]:
     """Return all signed lists, the newest first. Only summaries are read; see `with_full_title`."""
-    return _lists_of(seen, seen.index.summaries())
+    return _lists_of(view, view.index.summaries())
 
 
-def lists_with(seen: WorkspaceView, entry_ids: Collection[bytes]) -> list[SignedList]:
+def lists_with(view: WorkspaceView, entry_ids: Collection[bytes]) -> list[SignedList]:
     """Return the signed lists that contain at least one of the entries with the given ids."""
     names = {entry_id.hex() for entry_id in entry_ids}
-    lists = _lists_of(seen, seen.index.summaries(entry_ids)) if names else []
-    return [with_full_title(seen, found) for found in lists if not names.isdisjoint(found.entries)]
+    lists = _lists_of(view, view.index.summaries(entry_ids)) if names else []
+    return [with_full_title(view, found) for found in lists if not names.isdisjoint(found.entries)]
 
 
-def with_full_title(seen: WorkspaceView, signed_list: SignedList) -> SignedList:
+def with_full_title(view: WorkspaceView, signed_list: SignedList) -> SignedList:
     """Return a typed list under the topic that its records share; any other list as it is."""
     if (entry := signed_list.typed) is None:
         return signed_list
     topics = {
-        _topic_of(seen, record) for stored in seen.entries([entry.entry_id]) for record in stored.records
+        _topic_of(view, record) for stored in view.entries([entry.entry_id]) for record in stored.records
     }
     if len(topics) != 1 or "" in topics:
         return signed_list
     return replace(signed_list, title=_with_purpose(entry.summary, topics.pop()))
 
 
-def _topic_of(seen: WorkspaceView, record: Record) -> str:
+def _topic_of(view: WorkspaceView, record: Record) -> str:
     """Return class, subject and term of a mark, or the title of an achievement; "" for other records."""
     if record.supersedes and is_withdrawal(record.fields):
-        withdrawn = seen.history.find(record.pseudonym, record.supersedes)
-        return _topic_of(seen, withdrawn.record) if withdrawn else ""
-    fields, pupil = record.fields, seen.register.with_pupil(record.pseudonym)
+        withdrawn = view.history.find(record.pseudonym, record.supersedes)
+        return _topic_of(view, withdrawn.record) if withdrawn else ""
+    fields, pupil = record.fields, view.register.with_pupil(record.pseudonym)
     if record.kind != "subject_result" or pupil is None:
         return str(fields.get("title", ""))
-    class_name = seen.class_in(pupil, fields["school_year"], fields["term"])
+    class_name = view.class_in(pupil, fields["school_year"], fields["term"])
     return ", ".join(filter(None, (class_name, fields["subject_title"], term_name(fields["term"]))))
 
 
-def _lists_of(seen: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[SignedList]:
+def _lists_of(view: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[SignedList]:
     """Join the entries that were signed together into lists, the newest first."""
     together = dict[tuple[int, bytes, str, str, str], list[IndexedEntry]]()
     for entry in entries:
-        summary, reason = entry.summary, seen.reasons.get(entry.entry_id, "")
-        title = _title(summary, seen.register) if seen.shown_in(entry) else say("Records that were erased")
+        summary, reason = entry.summary, view.reasons.get(entry.entry_id, "")
+        title = _title(summary, view.register) if view.shown_in(entry) else say("Records that were erased")
         together.setdefault((summary.created_ms, summary.author, title, entry.state, reason), []).append(
             entry
         )
     return [
         SignedList(
             title=title,
-            count=sum(len(seen.shown_in(entry)) for entry in parts),
+            count=sum(len(view.shown_in(entry)) for entry in parts),
             time_ms=created_ms,
             state=state,
             refusal=refusal_of(reason) if state == "refused" else None,
-            by=_signer_of(seen, author),
+            by=_signer_of(view, author),
             entries=tuple(entry.entry_id.hex() for entry in parts),
-            opens=any(set(entry.summary.kinds) - {KEY_KIND} and seen.shown_in(entry) for entry in parts),
-            is_over=not any(map(seen.has_live_records, parts)),
+            opens=any(set(entry.summary.kinds) - {KEY_KIND} and view.shown_in(entry) for entry in parts),
+            is_over=not any(map(view.has_live_records, parts)),
             is_correction=all(entry.summary.corrections == len(entry.summary.records) for entry in parts),
             typed=parts[0] if len(parts) == 1 and _is_typed(parts[0].summary) else None,
         )
@@ -131,10 +131,10 @@ def _is_typed(summary: EntrySummary) -> bool:
     return not summary.files and len(summary.pupils) > 1 and len(summary.records) <= TYPED_MAX
 
 
-def _signer_of(seen: WorkspaceView, author: bytes) -> str:
+def _signer_of(view: WorkspaceView, author: bytes) -> str:
     """Return the name of the colleague with the key ``author``; an empty text for the own key."""
-    colleague = seen.colleagues.called(author)
-    return "" if author == seen.own_key else colleague.name if colleague else say("somebody else")
+    colleague = view.colleagues.called(author)
+    return "" if author == view.own_key else colleague.name if colleague else say("somebody else")
 
 
 def refusal_of(reason: str) -> Refusal:

@@ -108,16 +108,18 @@ def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedS
 
 
 def wish_sheet(
-    session: Session, pupil: Pupil, told: Sequence[Sentence], made: EnteredRequest
+    session: Session, pupil: Pupil, sentences: Sequence[Sentence], made: EnteredRequest
 ) -> PrintedSheet:
     """Build the printed confirmation that a family keeps after signing a request on paper.
 
-    The page has the sentences about the wish (``told``), and says whether the wish is in force.
+    The page has the sentences about the wish (``sentences``), and says whether the wish is in force.
     """
     state = Sentence(IN_FORCE, f"{session.now():%d.%m.%Y}", registration(session.store).title or THE_SCHOOL)
     if made.number:
         state = Sentence(NOT_YET, f"{date.fromisoformat(made.until):%d.%m.%Y}")
-    return PrintedSheet(pupil=pupil, number=pupil.local_id, parts=[("", [HEADING, *told, state, TO_KEEP])])
+    return PrintedSheet(
+        pupil=pupil, number=pupil.local_id, parts=[("", [HEADING, *sentences, state, TO_KEEP])]
+    )
 
 
 def blank_form(pupil: Pupil) -> PrintedSheet:

@@ -47,9 +47,9 @@ class YearlyMarks:
 
 def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
     """Return the report card of a pupil for a school year."""
-    seen = office.seen()
-    book = seen.gradebook_around(pupil, year)
-    records = [held.record for held in seen.in_year([pupil], year)[pupil.pseudonym]]
+    view = office.view()
+    book = view.gradebook_around(pupil, year)
+    records = [held.record for held in view.in_year([pupil], year)[pupil.pseudonym]]
     marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
     missing = set[tuple[str, str]]()
     for end in book.term_ends():
@@ -73,7 +73,7 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
         attendance={
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
         },
-        others=achievements_among(records, seen.record_schema),
+        others=achievements_among(records, view.record_schema),
     )
 
 

@@ -45,7 +45,7 @@ class PageRequest:
     files: Mapping[str, Upload] = field(default_factory=dict)
     page: str = "classes"
     """The path of the page with the form."""
-    told: Message | None = None
+    message: Message | None = None
 
     def text(self, name: str) -> str:
         """Return the text in a field, without spaces at the ends; an empty text for a missing field.
@@ -107,7 +107,7 @@ class GoTo:
     """The page of the office that the browser opens next, by its path, such as ``outbox``."""
 
     path: str
-    told: Message | None = None
+    message: Message | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

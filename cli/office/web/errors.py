@@ -16,7 +16,7 @@ from pledger.protocol.messages import ProblemAnswer, Unreachable
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trouble:
+class ErrorMessage:
     """An error for a page: a text and advice."""
 
     text: str
@@ -27,25 +27,25 @@ class Trouble:
     """Whether the page has to lead to the backups."""
 
 
-def trouble_of(error: BaseException) -> Trouble:
+def describe_error(error: BaseException) -> ErrorMessage:
     """Return the text and the advice for an error."""
     advice = advice_for_error(error)
     todo = translated(advice.page_todo)
     if isinstance(error, DamagedWorkspace):
-        return Trouble(text=say("The file {path} is damaged.", error.path), todo=todo, is_damage=True)
+        return ErrorMessage(text=say("The file {path} is damaged.", error.path), todo=todo, is_damage=True)
     problems = error.problems if isinstance(error, PROBLEMATIC) else ()
     codes = [error.problem.code] if isinstance(error, ProblemAnswer) else [found.code for found in problems]
     if "author.late" in codes:  # the table's advice promises to send a list, but there may be none
         text = translated(advice_for_code("author.late").page_text)
-        return Trouble(text=text, todo=say("Ask the registrar to renew them."))
+        return ErrorMessage(text=text, todo=say("Ask the registrar to renew them."))
     if isinstance(error, LedgerError | OSError):
         text = translated(advice.page_text) or text_of(error)
-        return Trouble(text=text, todo=todo, problems=tuple(map(worded, problems)))
+        return ErrorMessage(text=text, todo=todo, problems=tuple(map(worded, problems)))
     trace = error.__traceback__
     while trace is not None and trace.tb_next is not None:
         trace = trace.tb_next
     where = f"{Path(trace.tb_frame.f_code.co_filename).name}:{trace.tb_lineno}" if trace else ""
-    return Trouble(
+    return ErrorMessage(
         text=say("The program has failed ({error}, {where})", type(error).__name__, where),
         todo=say("Nothing that you signed is lost. Show this message to your IT support."),
     )
@@ -54,4 +54,4 @@ def trouble_of(error: BaseException) -> Trouble:
 def page_about(error: BaseException, **values: Any) -> Page:
     """Return the page that describes an error. Nothing was changed."""
     status = 503 if isinstance(error, ProblemAnswer | Unreachable) else 422
-    return page("trouble.html", trouble=trouble_of(error), **values, status=status)
+    return page("error.html", error=describe_error(error), **values, status=status)

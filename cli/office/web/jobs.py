@@ -37,7 +37,7 @@ class Work:
     total: int = 0
     remarks: list[str] = field(default_factory=list)
     """Messages for the user from the running work."""
-    line: CancelSwitch = field(default_factory=CancelSwitch)
+    cancel: CancelSwitch = field(default_factory=CancelSwitch)
     """Lets another thread cancel the requests to nodes."""
     result: Future[Answer] = field(default_factory=Future)
 
@@ -110,7 +110,7 @@ class Worker:
 
     def cancel_background(self) -> None:
         """Cancel the requests of the background job, so that no user has to wait for the job."""
-        self._aside.line.cancel()
+        self._aside.cancel.cancel()
 
     def close(self) -> None:
         """Wait until the running work has ended. New work cannot begin after that."""

@@ -22,7 +22,6 @@ from urllib.parse import parse_qsl, quote
 
 from aiohttp import BodyPartReader, web
 
-from cli.office.web import errors as trouble
 from cli.office.web.access import COOKIE, HOST, AccessGuard, ShownForm
 from cli.office.web.answers import (
     ENDED,
@@ -36,6 +35,7 @@ from cli.office.web.answers import (
     Upload,
     page,
 )
+from cli.office.web.errors import page_about
 from cli.office.web.refill import refill
 from cli.office.web.render import draw
 from cli.office.web.routes import Route
@@ -173,29 +173,31 @@ class Server:
             raise web.HTTPNotFound
         return await self._answer(route, request)
 
-    async def _answer(self, route: Route, request: web.Request) -> web.StreamResponse:
+    async def _answer(self, route: Route, http_request: web.Request) -> web.StreamResponse:
         """Answer a request for a route: show a page, or handle a form."""
-        sent = await _read_form(request, route.bytes_max)
+        request = await _read_form(http_request, route.bytes_max)
         self.office.lock_if_idle()  # also after hours of sleep, before anything is shown or done
         if not route.path.endswith("{number}"):  # requests for progress come from a script, not from a person
             self.office.note_use()
         if route.method == "GET":
-            path = request.path_qs.removeprefix(self._full_path(""))
-            again = self.guard.forms.get(request.query.get("again", ""))
-            told = self.office.kept(request.query.get("told", ""), Message)
-            answer = await self._run_route(route, replace(sent, told=told))
-            if told and isinstance(answer, Page) and self.office.is_open:
-                answer = replace(answer, values={"told": told, **answer.values})
+            path = http_request.path_qs.removeprefix(self._full_path(""))
+            again = self.guard.forms.get(http_request.query.get("again", ""))
+            message = self.office.kept(http_request.query.get("message", ""), Message)
+            answer = await self._run_route(route, replace(request, message=message))
+            if message and isinstance(answer, Page) and self.office.is_open:
+                answer = replace(answer, values={"message": message, **answer.values})
             return self._response(answer, path, again)
-        form = self.guard.forms.get(sent.text("number"))
-        if form is None or self._full_path(form.action) != request.path:
+        form = self.guard.forms.get(request.text("number"))
+        if form is None or self._full_path(form.action) != http_request.path:
             return self._render(page("too_old.html", status=409))
-        sent = replace(sent, page=form.page)
+        request = replace(request, page=form.page)
         return self._response(
-            await self._run_form(route, form, sent, only_keep="keep" in request.query), form.page
+            await self._run_form(route, form, request, only_keep="keep" in http_request.query), form.page
         )
 
-    async def _run_form(self, route: Route, form: ShownForm, sent: PageRequest, *, only_keep: bool) -> Answer:
+    async def _run_form(
+        self, route: Route, form: ShownForm, request: PageRequest, *, only_keep: bool
+    ) -> Answer:
         """Run a form's action once, and return the answer. A form from before a lock is only shown again.
 
         Anybody may have sent the form from a page that was left open, so the user has to press a new button.
@@ -203,12 +205,12 @@ class Server:
         button "Lock" has to work on old pages.
         """
         office = self.office
-        digest = hash((str(sent.fields), str(sent.files), route.is_free and office.lock_count))
+        digest = hash((str(request.fields), str(request.files), route.is_free and office.lock_count))
         if form.said != digest:
             form.said, form.answer = digest, None
         if form.answer is None and not only_keep and self._is_form_valid(route, form):
             form.answer = asyncio.get_running_loop().create_future()
-            form.answer.set_result(await self._run_route(route, sent))
+            form.answer.set_result(await self._run_route(route, request))
         answer = await form.answer if form.answer else None
         if isinstance(answer, GoTo):
             again = self.guard.forms.get(form.page.partition("?again=")[2])
@@ -217,9 +219,9 @@ class Server:
             return answer
         form.answer = None  # nothing was done, so the form can be changed and sent again
         if answer is None or not self._is_form_valid(route, form):
-            names = {name: Upload(name=file.name) for name, file in sent.files.items()}
-            form.typed = replace(sent, files=names)  # with the names of files, but without their content
-            return GoTo(f"{form.page.partition('?')[0]}?again={sent.text('number')}")
+            names = {name: Upload(name=file.name) for name, file in request.files.items()}
+            form.typed = replace(request, files=names)  # with the names of files, but without their content
+            return GoTo(f"{form.page.partition('?')[0]}?again={request.text('number')}")
         if isinstance(answer, Page) and answer is not ENDED:
             # Redirect: a browser stores the values of a form, also a passphrase, with a page that answers it.
             is_free = route.is_free and not office.is_open
@@ -231,7 +233,7 @@ class Server:
         """Return whether a form may be run: it needs no passphrase, or was shown since the last unlocking."""
         return route.is_free or (self.office.is_open and form.lock_count == self.office.lock_count)
 
-    async def _run_route(self, route: Route, sent: PageRequest) -> Answer:
+    async def _run_route(self, route: Route, request: PageRequest) -> Answer:
         """Call the route's page function, or return the set-up or passphrase page if that must come first."""
         office = self.office
         lock_count, first = office.lock_count, office.first_step
@@ -243,17 +245,17 @@ class Server:
             if first and route.needs_node:
                 return GoTo(first)
         if route.is_quick:
-            return route.run(office, sent)
+            return route.run(office, request)
         context, loop = contextvars.copy_context(), asyncio.get_running_loop()
-        answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route, office, sent)
+        answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route, office, request)
         is_late = not route.is_free and office.lock_count != lock_count  # locked while the page was made
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
     def _response(self, answer: Answer, path: str, again: ShownForm | None = None) -> web.StreamResponse:
         """Turn the answer of a page function (page, redirect or download) into an HTTP response."""
         match answer:
-            case GoTo(path, told):
-                query = f"?told={self.office.keep(told)}" if told else ""
+            case GoTo(path, message):
+                query = f"?message={self.office.keep(message)}" if message else ""
                 return web.Response(status=303, headers={"Location": self._full_path(path) + query})
             case Download(name=name, data=data, content_type=content_type):
                 saved = {"Content-Disposition": f"attachment; filename*=UTF-8''{quote(name)}"}
@@ -273,8 +275,8 @@ class Server:
             "has_ended": page is ENDED,
             "here": "",
             "work": None,
-            "trouble": None,
-            "told": None,
+            "error": None,
+            "message": None,
             "remarks": (),
         }
         text = draw(page.template, {**shared, **page.values})
@@ -297,12 +299,12 @@ class Server:
         return f"/{self.guard.folder}/{path}"
 
 
-def _run_screen(route: Route, office: Office, sent: PageRequest) -> Answer:
+def _run_screen(route: Route, office: Office, request: PageRequest) -> Answer:
     """Call a page function and return its answer, or an error page if the function raises."""
     try:
-        return route.run(office, sent)
+        return route.run(office, request)
     except Exception as error:  # any error: the page describes it, and the user can go on
-        return trouble.page_about(error)
+        return page_about(error)
 
 
 async def _read_form(request: web.Request, bytes_max: int) -> PageRequest:

@@ -176,7 +176,7 @@ def test_a_verdict_says_how_many_problems_and_notes_are_not_shown(
 def test_older_signed_lists_are_counted_and_can_be_shown(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, size: int
 ) -> None:
-    newest = replace(all_signed(office.office.seen())[0], title="A list", state="accepted")
+    newest = replace(all_signed(office.office.view())[0], title="A list", state="accepted")
     monkeypatch.setattr(signed_lists, "all_signed", lambda _: [newest] * size)
     text, hidden = office.get("signed"), size - signed_lists.SHOWN
     if hidden > 0:

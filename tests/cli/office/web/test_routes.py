@@ -21,35 +21,35 @@ routes = Routes()
 
 
 @routes.get("threads")
-def name_threads(office: Office, sent: PageRequest) -> Job:
+def name_threads(office: Office, request: PageRequest) -> Job:
     before = threading.current_thread().name
     yield "Working"
     return GoTo("classes", Message(f"before: {before}, after: {threading.current_thread().name}"))
 
 
 @routes.get("message")
-def name_pupil(office: Office, sent: PageRequest) -> Job:
+def name_pupil(office: Office, request: PageRequest) -> Job:
     yield "Working"
     return GoTo("classes", Message(NAME))
 
 
 @routes.get("fails")
-def fail(office: Office, sent: PageRequest) -> Job:
+def fail(office: Office, request: PageRequest) -> Job:
     yield "Working"
     raise Usage(NAME)
 
 
 @routes.get("twice")
-def yield_twice(office: Office, sent: PageRequest) -> Job:
+def yield_twice(office: Office, request: PageRequest) -> Job:
     yield "Working"
     yield "Working again"
     return GoTo("classes")
 
 
 @routes.get("remarks")
-def remark(office: Office, sent: PageRequest) -> Job:
+def remark(office: Office, request: PageRequest) -> Job:
     yield "Working"
-    return page("trouble.html", remarks=[NAME])
+    return page("error.html", remarks=[NAME])
 
 
 @pytest.fixture
