@@ -91,8 +91,8 @@ def counts(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
         return parse_record(owner_part, shown_part)
 
     monkeypatch.setattr(SealedStore, "unseal", counted_unseal)
-    for module in ("outbox", "record_index"):
-        monkeypatch.setattr(f"pledger.workspace.{module}.parse_record", counted_parse)
+    for module in ("outbox", "index"):
+        monkeypatch.setattr(f"pledger.workspace.store.{module}.parse_record", counted_parse)
     return counts
 
 
