@@ -1,5 +1,16 @@
 // Takes a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
 
+/* global Wrong -- frame.js */
+/* global back, toHome -- navigation.js */
+/* global PAGE_URL, agencies -- nodes.js */
+/* global goToSlip, refusal, showChild -- opening.js */
+/* global choices, chosen, el, field, formOf, heading, note, paragraphs, question, row, soft, typedIn,
+   unique -- parts.js */
+/* global behindHash, typedSecret -- secrets.js */
+/* global childName, namesIn, newSlip, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
+/* global t -- words.js */
+/* exported addSlip, firstSlip, slipSettings */
+
 const OTHER = "other";
 
 function slipFields(hint) {
@@ -18,7 +29,7 @@ function typedSlip({elements}, usualUrl, statements) {
   const {secret, address, url} = typedSecret(elements.slip);
   if (/\/check/i.test(address)) throw new Wrong(t("This is the link of a certificate, not a slip."), elements.slip);
   const typed = url || typedIn(elements.node).trim() || usualUrl;
-  const [, scheme, host] = /^(https?:\/\/)?([^\s:\/?#]+(?::\d+)?)(?:[\/?#]\S*)?$/i.exec(typed) || [];
+  const [, scheme, host] = /^(https?:\/\/)?([^\s:/?#]+(?::\d+)?)(?:[/?#]\S*)?$/i.exec(typed) || [];
   if (!typed && elements.agency) throw new Wrong(t("Choose the agency that is named on the slip."), elements.agency);
   if (!host) throw new Wrong(t("Type the address that is printed on the slip."), elements.node);
   const [name] = namesIn((/^[0-9a-f]{32}(?:\+|%2B)([\w-]*)/i.exec(behindHash(address)) || [])[1]);

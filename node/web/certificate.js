@@ -1,5 +1,13 @@
 // Draws what the reader of a link sees. On paper this page is the certificate, and the family's page has it as a preview.
 
+/* global coverHeading, wordmark -- frame.js */
+/* global disc, el, flat, note, row, section, soft, unique -- parts.js */
+/* global achievementRow, colouring, columnsOf, columnTitle, isAchievement, markTable, newestFirst, organisationTitle,
+   scanComparison, studyYearText, whereabouts -- records.js */
+/* global marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */
+/* global capital, dayText, t, titleOf, yearText -- words.js */
+/* exported certificate */
+
 // Returns the page for a reading (verdict.js). `extra` is {code, action, footer}: what only the real link has.
 function certificate(reading, extra = {}) {
   const [first] = reading.parts;

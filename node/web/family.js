@@ -2,6 +2,17 @@
 //
 // The page's file has no name, record or address in it. An old phone has to run it: ES2017, no more.
 
+/* global firstSlip -- adding.js */
+/* global busy -- frame.js */
+/* global current:writable, redraw, show, visited -- navigation.js */
+/* global PAGE_URL, takeLedgersLanguage -- nodes.js */
+/* global askState, slipPage -- opening.js */
+/* global heading, paragraphs -- parts.js */
+/* global home -- portfolio.js */
+/* global refresh, slips, slipsIn, writeAddress -- slips.js */
+/* global t -- words.js */
+/* exported finish, start */
+
 // Returns the page before any records are shown.
 function start() {
   if (window.crypto && crypto.subtle) return slips.length ? slipPage(slips[0]) : firstSlip();

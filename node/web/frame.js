@@ -1,5 +1,11 @@
 // Draws a page into the frame that all pages share, and says what went wrong.
 
+/* global WORDS -- page.py */
+/* global Problem -- nodes.js */
+/* global el, flat, svg -- parts.js */
+/* global has, language, n, setLanguage, t, translated -- words.js */
+/* exported busy, coverHeading, draw, problemText, wordmark, Wrong */
+
 // Draws a page: {main, cover, footer, back, title, isWide}. `cover` stands in the band, and `back` leads to the first
 // page. `again` draws the same page anew, for another language.
 function draw({main, cover, footer, back, title, isWide}, again) {
@@ -43,7 +49,7 @@ function languageButton(again) {
   const [code, name] = language === "ru" ? ["en", "English"] : ["ru", "Русский"];
   const click = () => {
     const inputs = document.querySelectorAll("input:not([type=file]), textarea, select");
-    language = code;
+    setLanguage(code);
     again();
     inputs.forEach(({id, value, checked}) => Object.assign(document.getElementById(id) || {}, {value, checked}));
     document.getElementById("language").focus();

@@ -1,6 +1,11 @@
 // Ed25519 (RFC 8032) and X25519 (RFC 7748), from the browser's Web Crypto. Browsers before 2025 lack one or both, and only
 // those load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, and is no reason to fall back.
 
+/* global TWEETNACL -- page.py */
+/* global Problem -- nodes.js */
+/* global fromBase64url, joined, sha256, unhex, utf8 -- protocol.js */
+/* exported publicKeyOf, sha512, sharedSecret, signatureOf */
+
 const curvesKnown = {};
 let tweetNaCl = null;
 

@@ -1,5 +1,24 @@
 // Asks what a link is to show, for whom and how long, and draws the preview. `links.js` makes the link.
 
+/* global certificate -- certificate.js */
+/* global Wrong -- frame.js */
+/* global makeLink -- links.js */
+/* global go, redraw, shownChild, toHome -- navigation.js */
+/* global PAGE_URL, hostOf, nodeOfAgency -- nodes.js */
+/* global goToSlip -- opening.js */
+/* global button, choice, chosen, el, field, flat, formOf, grouped, heading, link, paragraphs, row, soft,
+   unique -- parts.js */
+/* global colouringOf, levelIn -- portfolio.js */
+/* global hex, joined, sha256, utf8 -- protocol.js */
+/* global lineOf -- record_page.js */
+/* global isMark, resultOf, studyYearText -- records.js */
+/* global PARTS_MAX, nameHash -- secrets.js */
+/* global isShowingForbidden, share -- shares.js */
+/* global decides, openSlipsOf, recordsOf, schoolOf, slipsOf, writeAddress -- slips.js */
+/* global marksCountText -- verdict.js */
+/* global dayOf, daysAfter, dayText, has, t, yearText -- words.js */
+/* exported choiceName, linkForm, mayShow, newDraft */
+
 const RECORDS_MAX = 256; // of one part, as at the node
 const UNFOLDED = 5; // choices of an organisation before "more"
 

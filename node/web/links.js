@@ -3,6 +3,17 @@
 // A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
 // parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
 
+/* global problemText, Wrong -- frame.js */
+/* global done, go, goHome, shownChild, sure, to -- navigation.js */
+/* global agencyTitle, ask, Problem -- nodes.js */
+/* global button, buttons, el, flat, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
+/* global hex, joined, random -- protocol.js */
+/* global isMark -- records.js */
+/* global linkKey, openPadded, sealPadded -- secrets.js */
+/* global decides, look, openSlipsOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
+/* global dayText, n, t, translated, yearText -- words.js */
+/* exported linksOf, makeLink, sealNotesAgain, visitLinks */
+
 async function makeLink({label, until, parts}) {
   const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
   const listed = others.map(({slip, secret}) => [slip.seen.agency, secret]);

@@ -1,9 +1,21 @@
 // Moves between the family's pages. A page is a function that returns its content, or what `draw` takes. The browser's
 // Back leads to the page before.
 
+/* global draw -- frame.js */
+/* global button, buttons, el, facts, heading, link, paragraphs, question, row, section, soft -- parts.js */
+/* global home -- portfolio.js */
+/* global refresh, schoolOf, slips -- slips.js */
+/* global t -- words.js */
+/* exported back, current, done, go, goHome, redraw, rowForOneOf, setShownChild, show, shownChild, sure, to, toHome,
+   visited */
+
 const visited = [];
 let current = 0;
 let shownChild = 0; // whose portfolio the first page shows
+
+function setShownChild(child) {
+  shownChild = child;
+}
 
 function go(page) {
   visited.length = current + 1;

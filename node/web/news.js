@@ -1,5 +1,15 @@
 // Says at the top of the first page what the family has to know or to decide, and what is new.
 
+/* global to -- navigation.js */
+/* global button, buttons, el, flat, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
+/* global hex -- protocol.js */
+/* global askerText, kindsText, lineOf, recordRow -- record_page.js */
+/* global looked, whoText -- shares.js */
+/* global decides, recordOf, schoolOf, slips -- slips.js */
+/* global agree, hiddenBy, undo, wishText -- wishes.js */
+/* global capital, dayOf, dayText, hourText, t, titleOf -- words.js */
+/* exported news, notices, restores */
+
 // Returns the notices of a slip. They name the organisation if there are several.
 function notices(slip) {
   const {seen, problem} = slip;

@@ -1,5 +1,19 @@
 // Opens a slip: says what became of it, asks for the family's 16 digits, or draws new digits.
 
+/* global coverHeading, Wrong -- frame.js */
+/* global signatureOf -- keys.js */
+/* global linksOf, sealNotesAgain -- links.js */
+/* global current, go, goHome, redraw, setShownChild, show, visited -- navigation.js */
+/* global restores -- news.js */
+/* global PAGE_URL, ask, hostOf, loadLedger, Problem, unlessRefused -- nodes.js */
+/* global button, buttons, el, field, flat, formOf, heading, note, paragraphs, question, soft, typedIn,
+   unique -- parts.js */
+/* global home -- portfolio.js */
+/* global DIGITS, drawDigits, familyKey, joined, luhn, utf8 -- protocol.js */
+/* global isAtKnownNode, lookWith, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
+/* global dayText, numberText, t -- words.js */
+/* exported askState, goToSlip, newDigits, refusal, showChild, slipPage */
+
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
 // Goes to the page of a slip. Its node says what became of the slip, before any digits are drawn or asked for.
@@ -39,7 +53,7 @@ async function enter(slip, digits) {
 
 // Shows a child's portfolio, with all slips that need no question. A former school is never among them.
 async function showChild(child) {
-  shownChild = child;
+  setShownChild(child);
   const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && digitsFor(slip));
   const answers = others.map(async (slip) => {
     slip.problem = new Problem("waits");

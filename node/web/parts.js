@@ -1,5 +1,11 @@
 // Makes the parts of pages: elements, icons, rows and forms. All content is set as text, never as HTML.
 
+/* global WORDS -- page.py */
+/* global busy, Wrong -- frame.js */
+/* global has, t -- words.js */
+/* exported button, buttons, choice, choices, chosen, disc, el, facts, field, flat, formOf, grouped, heading, icon,
+   link, note, paragraphs, question, row, section, soft, svg, typedIn, unique */
+
 // An attribute that is a function becomes a listener. Children may be lists, and null, false or "" for nothing.
 function el(name, attributes, ...children) {
   return filledIn(document.createElement(name), attributes, children);

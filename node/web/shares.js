@@ -1,5 +1,16 @@
 // Shows records to one office of another agency, and lists who looked at the records.
 
+/* global back, go, goHome, sure, to, toHome -- navigation.js */
+/* global agencyTitle -- nodes.js */
+/* global newDigits -- opening.js */
+/* global button, buttons, choices, chosen, el, facts, flat, heading, paragraphs, question, row, section,
+   soft -- parts.js */
+/* global derived, drawDigits, encode, hex, sha256, unhex, utf8 -- protocol.js */
+/* global kindsText, valueText -- record_page.js */
+/* global act, recordOf, schoolOf, slipText -- slips.js */
+/* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
+/* exported isShowingForbidden, looked, share, whoText */
+
 const UNTOLD = n("somebody to whom another slip shows records");
 
 function isShowingForbidden({seen}) {
