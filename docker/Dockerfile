@@ -8,16 +8,17 @@ LABEL pledger.stage=build
 RUN python3 -c 'import venv, ensurepip' 2>/dev/null \
  || { apt-get update -q && apt-get install -q -y --no-install-recommends python3-venv ca-certificates; }
 COPY . /src
-# The build gets TweetNaCl from npm, unless the wheels or the sources have it.
-RUN [ -d /src/build/wheels ] || [ -d /src/node/web/npm ] \
- || { apt-get update -q && apt-get install -q -y --no-install-recommends npm ca-certificates; }
 # Wheels that lie in build/wheels are taken from there: such a build needs no index of packages.
 RUN python3 -m venv /opt/pledger \
  && if [ -d /src/build/wheels ]; \
     then set -- --no-index --find-links /src/build/wheels "portfolio-ledger[postgres]"; else set -- "/src[postgres]"; fi \
  && /opt/pledger/bin/pip install --quiet --no-cache-dir "$@" \
- && /opt/pledger/bin/python -c 'from node.web.tweetnacl import library; assert library(), "the build needs npm"' \
  && rm -rf /opt/pledger/lib/python3*/site-packages/pip* /opt/pledger/lib/python3*/site-packages/setuptools*
+# TweetNaCl comes from npm, unless it lies in build/.
+RUN if [ -f /src/build/nacl-fast.min.js ]; \
+    then set -- --tweetnacl /src/build/nacl-fast.min.js; \
+    else apt-get update -q && apt-get install -q -y --no-install-recommends npm ca-certificates; fi \
+ && /opt/pledger/bin/pledger node tweetnacl "$@"
 
 FROM ${BASE}
 RUN python3 --version 2>/dev/null \

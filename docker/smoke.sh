@@ -113,6 +113,8 @@ run_single_agency() {
         --url "$(url district)" --listen 0.0.0.0:8700 | field ledger_id)
     "${node[@]}" >/dev/null
     until_true 60 "the single node is not healthy" is_healthy $name
+    python3 -c 'import sys, urllib.request as web; web.urlopen(sys.argv[1])' "$(url district)/tweetnacl.js" \
+        || fail "the node does not serve TweetNaCl"
     "${clerk[@]}" enrol p1 "Nadia Fernleigh" --class 10A --notice model --shown-on 2026-09-01 >/dev/null
     docker rm "$(docker stop $name)" >/dev/null
     "${node[@]}" >/dev/null
@@ -158,6 +160,10 @@ find_base
 rm -rf build  # what lies there of an older version would be packed too
 python3 -m pip wheel --quiet --wheel-dir build/wheels ".[postgres]" >"$work/wheels.log" 2>&1 \
     || { tail -20 "$work/wheels.log" >&2; fail "the wheels cannot be built (on Debian: apt install python3-pip)"; }
+# Like the wheels, TweetNaCl is fetched here, because a container may reach no registry.
+tweetnacl=$(npm pack --silent --ignore-scripts --pack-destination "$work" "$(field package <node/web/tweetnacl.json)") \
+    || fail "TweetNaCl cannot be fetched (on Debian: apt install npm)"
+tar --extract --file "$work/$tweetnacl" --directory build --strip-components 1 package/nacl-fast.min.js
 docker build --build-arg BASE=$base -f docker/Dockerfile -t $PLEDGER_IMAGE . >"$work/build.log" 2>&1 \
     || { tail -20 "$work/build.log" >&2; fail "the image cannot be built"; }
 say "built the image: $(docker image inspect $PLEDGER_IMAGE --format '{{.Size}}' | awk '{printf "%d MB", $1/1e6}')"

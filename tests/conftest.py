@@ -16,8 +16,9 @@ from pledger.imports import formats, reader
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
 from tests.support.postgres_server import place, postgres
+from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
 
-__all__ = ["nodes", "place", "postgres", "small_disk"]
+__all__ = ["fetched_tweetnacl", "nodes", "place", "postgres", "small_disk", "with_tweetnacl", "without_npm"]
 
 pytest.register_assert_rewrite("tests.support.both_verifiers")
 

@@ -30,7 +30,7 @@ NOT_PYTHON = {
     for folder in ("ledger", "pledger", "node", "cli")
     for path in (ROOT / folder).rglob("*")
     if path.is_file() and path.suffix not in (".py", ".po") and path.parent.name != "__pycache__"
-} | {"node/web/npm/nacl-fast.min.js"}
+}
 """The lists, samples, texts and profiles that the commands read."""
 RECEIPT_VERIFIER = ("proofbundle==6.3.1", "rfc8785")
 """Only the environment of the examples gets this tool: it would add a plugin to pytest."""

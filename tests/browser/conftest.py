@@ -14,7 +14,6 @@ from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeWindow, Sit, open_window
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, enrolled_clerk
-from tests.support.tweetnacl import need_tweetnacl
 
 OF_2017 = """
 if (crypto.subtle) {
@@ -33,7 +32,7 @@ delete window.BigInt;
 def has_curves(browser: Browser, request: pytest.FixtureRequest) -> Iterator[bool]:
     """Whether the browser has Ed25519 and X25519. One of 2017 has neither, nor long integers."""
     if not request.param:
-        need_tweetnacl()
+        request.getfixturevalue("with_tweetnacl")
     with nullcontext() if request.param else browser.beforehand(OF_2017):
         yield request.param
 

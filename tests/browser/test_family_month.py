@@ -63,6 +63,8 @@ def mother(clerk: Clerk, request: pytest.FixtureRequest) -> Iterator[ParentWithP
     """A mother who reads Russian on a new telephone, or English on a telephone of 2017."""
     marks = RESULTS.replace("2024/2025", school_year(now().date()))
     clerk.type("import", clerk.file("marks.csv", marks), "--yes")
+    if request.param == "en":
+        request.getfixturevalue("with_tweetnacl")
     browser = Browser({"ru": "ru-RU", "en": "en-GB"}[request.param])
     browser.resize(360)
     with browser.beforehand(OF_2017 if request.param == "en" else ""):

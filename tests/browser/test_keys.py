@@ -15,7 +15,6 @@ from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.edwards_curve import RFC8032, SMALL_ORDER_X25519
-from tests.support.tweetnacl import need_tweetnacl
 
 pytestmark = pytest.mark.slow
 
@@ -59,10 +58,10 @@ def test_an_error_of_web_crypto_is_no_reason_to_fall_back(
     assert browser.run(PUBLIC_KEY) == "OperationError" and not browser.run(IS_LOADED)
 
 
+@pytest.mark.usefixtures("with_tweetnacl")
 def test_an_old_browser_runs_no_changed_library_and_hears_of_a_missing_one(
     browser: Browser, address: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    need_tweetnacl()
     changed = (tweetnacl.library() or b"") + b";self.stolen = 1"
     with browser.beforehand(OF_2017):
         browser.open(address)

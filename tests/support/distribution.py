@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import REPOSITORY
-from tests.support.tweetnacl import need_npm
 
 INSTALLATION_S = 300
 """Deadline for a command that downloads and installs."""
@@ -29,7 +28,6 @@ def build(folder: Path) -> Path:
     wheel."""
     if not (REPOSITORY / ".git").exists():
         pytest.skip("this is no checkout: what is here was handed out already")
-    need_npm()
     source = folder / "source"
     names = run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=REPOSITORY)
     for name in names.splitlines():

@@ -1,24 +1,34 @@
-"""Gets TweetNaCl for the tests of old browsers, if the installation did not."""
+"""Keeps tests away from the TweetNaCl of this installation, and from npm unless they need the library."""
 
 from __future__ import annotations
 
 import shutil
+from pathlib import Path
 
 import pytest
 
-from node.web.tweetnacl import library
-from tools.fetch_tweetnacl import fetch
+from node.admin.tweetnacl import plan_tweetnacl
+from node.web import tweetnacl
 
 
-def need_npm() -> None:
-    """Skip the test without npm. In CI that is a failure."""
+@pytest.fixture
+def without_npm(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Hide npm, so that ``node install`` needs no network."""
+    monkeypatch.setattr("node.admin.tweetnacl.NPM", "no-such-npm")
+
+
+@pytest.fixture(scope="session")
+def fetched_tweetnacl(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The real library, fetched as for an operator. Without npm the test is skipped, and fails in CI."""
     if shutil.which("npm") is None:
         pytest.skip("no npm on PATH (Debian: apt install npm)")
+    root = tmp_path_factory.mktemp("tweetnacl")
+    [step] = plan_tweetnacl(None, root)
+    step.apply()
+    return next(root.rglob(tweetnacl.FILE.name))
 
 
-def need_tweetnacl() -> None:
-    """Make sure that the nodes of this checkout serve the library."""
-    if library() is None:
-        need_npm()
-        fetch()
-        library.cache_clear()
+@pytest.fixture
+def with_tweetnacl(fetched_tweetnacl: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the nodes in this process serve the real library."""
+    monkeypatch.setattr(tweetnacl, "FILE", fetched_tweetnacl)

@@ -16,6 +16,8 @@ from tests.support.agencies import PASSPHRASE, found_agencies
 from tests.support.operator_commands import ask, say
 from tests.support.staff_workspace import attended
 
+pytestmark = pytest.mark.usefixtures("without_npm")
+
 UNITS = units(Path("/bin/true"))
 SERVICES = [name for name in UNITS if name.endswith(".service")]
 EXPOSURE_MAX = 15

@@ -84,4 +84,4 @@ def test_a_sentence_with_a_count_has_three_russian_forms() -> None:
 def test_the_parts_of_the_page_are_packaged() -> None:
     packaged = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]
     suffixes = {f"*{Path(path).suffix}" for path in WEB.iterdir() if path.is_file()} - {"*.py"}
-    assert set(packaged["node.web"]) == suffixes | {"npm/*.js"}
+    assert set(packaged["node.web"]) == suffixes

@@ -1,55 +1,30 @@
-"""Only the pinned TweetNaCl is fetched and served, and an installation without it says so."""
+"""Only the pinned TweetNaCl is served, and the repository has no copy of it."""
 
 from __future__ import annotations
 
-import shutil
-import sys
-import tarfile
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from node.web import tweetnacl
-from tests.support.operator_commands import founded, say
-from tools.fetch_tweetnacl import WEB, Unavailable, fetch
+from tests.support.distribution import run
+from tests.support.operator_commands import ask, founded
+from tests.support.source_texts import ROOT
 
 
-@pytest.fixture
-def web(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """A folder with the pin and a changed library, on a computer without npm."""
-    shutil.copy(WEB / "tweetnacl.json", tmp_path)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(tweetnacl, "FILE", tmp_path / "npm" / tweetnacl.FILE.name)
-    tweetnacl.FILE.parent.mkdir()
-    tweetnacl.FILE.write_text("self.nacl = 'changed'")
-    tweetnacl.library.cache_clear()
-    yield tmp_path
-    tweetnacl.library.cache_clear()
-
-
-def test_a_changed_file_is_not_served_and_the_doctor_says_so(web: Path) -> None:
-    assert tweetnacl.library() is None
-    district = founded(web / "ledger")["district"]
-    assert "lacks TweetNaCl" in say("node", "doctor", "--dir", district.directory, code=None)
-
-
-def test_without_npm_no_changed_file_gets_into_a_build(web: Path) -> None:
-    with pytest.raises(Unavailable, match="apt install npm"):
-        fetch(web)
-    assert not tweetnacl.FILE.exists()
-
-
-def test_a_registry_that_delivers_other_bytes_fails_the_build(
-    web: Path, monkeypatch: pytest.MonkeyPatch
+def test_a_changed_file_is_not_served_and_the_doctor_says_so(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """This npm delivers only if it is told to run no scripts."""
-    with tarfile.open(web / "false.tgz", "w:gz") as archive:
-        archive.add(tweetnacl.FILE, f"package/{tweetnacl.FILE.name}")
-    steps = f"assert '--ignore-scripts' in sys.argv; shutil.copy({str(web / 'false.tgz')!r}, '.')"
-    (web / "npm.py").write_text(f"#!{sys.executable}\nimport shutil, sys\n{steps}\n")
-    (web / "npm.py").chmod(0o755)
-    monkeypatch.setattr(shutil, "which", lambda _: str(web / "npm.py"))
-    with pytest.raises(ValueError, match="with the hash"):
-        fetch(web)
-    assert not tweetnacl.FILE.exists()
+    monkeypatch.setattr(tweetnacl, "FILE", tmp_path / tweetnacl.FILE.name)
+    tweetnacl.FILE.write_text("self.nacl = 'changed'")
+    assert tweetnacl.library() is None
+    district = founded(tmp_path / "ledger")["district"]
+    [warning] = tweetnacl.library_warnings()
+    assert warning in ask("node", "doctor", "--dir", district.directory, code=None)["warnings"]
+
+
+def test_no_tracked_file_is_the_library() -> None:
+    if not (ROOT / ".git").exists():
+        pytest.skip("this is no checkout")
+    names = run("git", "ls-files", cwd=ROOT).splitlines()
+    assert names and not [name for name in names if tweetnacl.library_in(ROOT / name)]
