@@ -1,0 +1,25 @@
+# What .ci/run and .ci/full share. They need root on Debian, or the programs that they name.
+# A missing program is an error: CI must not test less unseen.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+export CI=true
+# Debian's own Python is the one that the operator's manual and the containers use.
+export PYTHON=${PYTHON:-/usr/bin/python3}
+
+step() { printf '\n== %s (after %d s)\n' "$1" "$SECONDS"; }
+
+packages=()
+
+# Notes the package of each PROGRAM:PACKAGE whose program is missing.
+need() {
+    for pair in "$@"; do
+        command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
+    done
+}
+
+install_packages() {
+    if [ "${#packages[@]}" != 0 ]; then
+        apt-get update -q
+        DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${packages[@]}"
+    fi
+}
