@@ -22,8 +22,13 @@ __all__ = ["fetched_tweetnacl", "nodes", "place", "postgres", "small_disk", "wit
 
 pytest.register_assert_rewrite("tests.support.both_verifiers")
 
-# A busy machine is no defect. `make test` tries a quarter of the examples, each time others.
-settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# A busy machine is no defect. CI tries the same examples each time, unless RANDOM_SEEDS is set.
+settings.register_profile(
+    "patient", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=False
+)
+if os.environ.get("CI") and not os.environ.get("RANDOM_SEEDS"):
+    settings.register_profile("patient", settings.get_profile("patient"), derandomize=True, database=None)
+# `make test` tries a quarter of the examples.
 settings.register_profile("quick", settings.get_profile("patient"), max_examples=25)
 settings.load_profile("patient")
 

@@ -425,7 +425,7 @@ _VALUES = st.recursive(
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(max_size=8), inner, max_size=4),
     max_leaves=12,
 )
-_SPOILED = settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+_SPOILED = settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 
 
 def _encodable(value: object) -> bytes | None:

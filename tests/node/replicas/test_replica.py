@@ -384,7 +384,11 @@ NOISY = [grown(3).files(), grown(6).files()]
 
 
 @pytest.mark.slow
-@settings(max_examples=200, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(
+    max_examples=200,
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
+)
 @given(
     bodies=st.lists(st.binary(max_size=300) | st.just(b""), min_size=1, max_size=6),
     statuses=st.lists(st.sampled_from([200, 206, 404, 416, 500, 302]), min_size=1, max_size=6),
