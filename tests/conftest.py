@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 from collections.abc import Generator, Iterator
+from contextlib import ExitStack
 from functools import cache
 
 import pytest
@@ -13,8 +14,10 @@ from ledger import crypto
 from pledger import i18n
 from pledger.base import keyfile
 from pledger.imports import formats, reader
+from tests.support import ports
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
+from tests.support.home_folder import empty_home
 from tests.support.postgres_server import place, postgres
 from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
 
@@ -52,6 +55,13 @@ RUN_CHILD, reader.run_child = reader.run_child, formats.outcome_of
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(ports)  # a hook of this file would not see the session's fixtures
+    stack = ExitStack()
+    stack.enter_context(empty_home())  # for imports, and for fixtures that serve several tests
+    config.add_cleanup(stack.close)
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Iterator[None]:
     """Look for no garbage while thousands of tests are collected, nor among them later."""
@@ -70,6 +80,13 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
     if os.environ.get("CI") and report.skipped and "apt install" in str(report.longrepr):
         report.outcome, report.longrepr = "failed", f"CI must not test less: {report.longrepr}"
     return report
+
+
+@pytest.fixture(autouse=True)
+def _own_home() -> Iterator[None]:
+    """No test sees what another has left in the home folder."""
+    with empty_home():
+        yield
 
 
 @pytest.fixture(autouse=True)

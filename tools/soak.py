@@ -39,8 +39,9 @@ from ledger.verify.ledger import verify
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.drafts.curricula import curricula
-from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, wait_for
+from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.pupil_changes import refile
 

@@ -18,7 +18,8 @@ from typing import Any
 import pytest
 import websocket
 
-from tests.support.agencies import DEADLINE_S, free_ports, wait_for
+from tests.support.agencies import DEADLINE_S, wait_for
+from tests.support.ports import free_ports
 
 PRINTER = "print.printer_Mozilla_Save_to_PDF"
 

@@ -12,10 +12,11 @@ from cli.terminal.options import now
 from ledger.records.record_types import school_year
 from tests.browser.chromium import Browser
 from tests.browser.office_window import Sit, every_page, start_office
-from tests.support.agencies import DEADLINE_S, Nodes, found_agencies, free_ports
+from tests.support.agencies import DEADLINE_S, Nodes, found_agencies
 from tests.support.canaries import found_in
 from tests.support.clerks import RESULTS, Clerk, other_marks
 from tests.support.office_client import OfficeClient
+from tests.support.ports import free_ports
 from tests.support.staff_workspace import PASSPHRASE
 from tests.support.web_pages import WebPages
 

@@ -9,9 +9,9 @@ from selenium.common.exceptions import WebDriverException
 
 from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeWindow, Sit, start_office
-from tests.support.agencies import free_ports
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient
+from tests.support.ports import free_ports
 from tests.support.web_pages import WebPages
 
 pytestmark = pytest.mark.slow

@@ -15,7 +15,7 @@ import pytest
 
 from pledger.workspace.recording.checks import DOUBTS
 from tests.docs.named_tests import ROOT
-from tests.support.agencies import free_ports
+from tests.support.ports import free_ports
 
 PAGE = (ROOT / "docs" / "API.md").read_text("utf-8")
 

@@ -12,6 +12,7 @@ from tests.docs.newcomer import PASSPHRASE, PRINTED, Newcomer
 from tests.support.agencies import REPOSITORY
 from tests.support.family_slips import HeldSlip, printed_slips
 from tests.support.office_client import OfficeClient
+from tests.support.ports import usual_ports
 from tests.support.terminal import terminal
 
 TUTORIAL = (REPOSITORY / "docs" / "TUTORIAL.md").read_text("utf-8")
@@ -33,7 +34,7 @@ def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
 def test_the_tutorial_leads_to_marks_a_slip_and_a_verdict(tmp_path: Path) -> None:
     person, marks = Newcomer(tmp_path / "home", "en"), []
     answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}
-    with terminal(tmp_path, "en", answers, person.secrets) as shell:
+    with usual_ports(), terminal(tmp_path, "en", answers, person.secrets) as shell:
         for section in TUTORIAL.split("\n## "):
             screen = ""
             for command in COMMAND.findall("".join(re.findall(r"(?ms)^```sh\n(.*?)^```", section))):

@@ -11,7 +11,8 @@ from unittest import mock
 from click.testing import CliRunner, Result
 
 from cli.main import pledger
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, free_ports
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode
+from tests.support.ports import free_ports
 
 LAST_DAY = "2099-08-31"
 
@@ -37,7 +38,10 @@ class NewUser:
         self.home.mkdir(exist_ok=True)
         environment = {"HOME": str(self.home), "PLEDGER_PASSPHRASE": PASSPHRASE, **self.environment}
         typed = "".join(f"{answer}\n" for answer in answers or ())
-        with mock.patch("cli.terminal.output.is_attended", return_value=answers is not None):
+        with (
+            mock.patch("cli.terminal.output.is_attended", return_value=answers is not None),
+            mock.patch("node.admin.agency.PORTS", [self.port]),  # other tests may use the usual ports
+        ):
             done = CliRunner().invoke(pledger, list(map(str, words)), env=environment, input=typed)
         assert code in (None, done.exit_code), (words, done.output, done.exception)
         return done

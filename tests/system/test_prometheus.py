@@ -14,7 +14,8 @@ from typing import Any
 
 import pytest
 
-from tests.support.agencies import REPOSITORY, Nodes, found_agencies, free_ports, wait_for
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies, wait_for
+from tests.support.ports import free_ports
 
 DOCKER = REPOSITORY / "docker"
 CHANGES = {

@@ -22,16 +22,9 @@ import pytest
 from ledger.tlog.note import format_vkey, parse_note, verifier_of
 from ledger.tlog.policy import has_quorum
 from pledger.dossier.policy_file import read_witnesses
-from tests.support.agencies import (
-    Agency,
-    Nodes,
-    ServedNode,
-    found_agencies,
-    free_ports,
-    is_certified,
-    wait_for,
-)
+from tests.support.agencies import Agency, Nodes, ServedNode, found_agencies, is_certified, wait_for
 from tests.support.operator_commands import accept, ask, say
+from tests.support.ports import free_ports
 from tests.support.source_texts import ROOT
 
 pytestmark = pytest.mark.slow

@@ -15,8 +15,9 @@ import pytest
 from node.admin.install import web_configuration
 from node.web.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
-from tests.support.agencies import free_ports, wait_for
+from tests.support.agencies import wait_for
 from tests.support.http_servers import http_server
+from tests.support.ports import free_ports
 
 ASKER = "127.0.0.7"
 AROUND = """

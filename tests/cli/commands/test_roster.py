@@ -19,9 +19,10 @@ from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from tests.support import roster_versions
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, free_ports, wait_for
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
+from tests.support.ports import free_ports
 
 NAMES = ("centre", "district", "sport")
 

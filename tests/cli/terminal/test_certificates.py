@@ -15,8 +15,9 @@ import pytest
 import trustme
 
 from cli.terminal.output import DONE, UNREACHABLE
-from tests.support.agencies import REPOSITORY, free_ports
+from tests.support.agencies import REPOSITORY
 from tests.support.operator_commands import founded
+from tests.support.ports import free_ports
 from tests.support.web_pages import WebPages
 
 DAY = datetime.timedelta(days=1)

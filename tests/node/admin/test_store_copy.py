@@ -20,9 +20,10 @@ from node.service.upgrade import SCHEMAS
 from node.store import postgres as postgres_module
 from node.store.connect import open_database
 from pledger.protocol.submission import Submission
-from tests.support.agencies import Agency, found_agencies, free_ports, records_of, wait_for
+from tests.support.agencies import Agency, found_agencies, records_of, wait_for
 from tests.support.memory_ledger import HOUR
 from tests.support.operator_commands import ask, say
+from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer
 
 pytestmark = pytest.mark.slow

@@ -13,8 +13,8 @@ from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import NoConnection, Request, Response, TooSlow
 from pledger.protocol.procedures import fetch_json
 from pledger.protocol.signed_request import REQUESTS_PATH
-from tests.support.agencies import free_ports
 from tests.support.clerks import NOTICE, ROSTER, Clerk
+from tests.support.ports import free_ports
 from tests.support.web_pages import WebPages
 
 

@@ -1,0 +1,35 @@
+"""Keeps tests and their child processes out of the real home folder."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+TOOL_SETTINGS = {
+    "PIP_CONFIG_FILE": ".config/pip/pip.conf",
+    "PIP_CACHE_DIR": ".cache/pip",
+    "NPM_CONFIG_USERCONFIG": ".npmrc",
+    "NPM_CONFIG_CACHE": ".npm",
+    "CONDARC": ".condarc",
+    "GIT_CONFIG_GLOBAL": ".gitconfig",
+}
+"""What installers and git still need from the home folder, by the variable that tells them where it is."""
+
+
+@contextmanager
+def empty_home() -> Iterator[None]:
+    """Replace the home folder by an empty one, which is deleted afterwards."""
+    with tempfile.TemporaryDirectory(prefix="pledger-home-") as home, pytest.MonkeyPatch.context() as patch:
+        for variable, name in TOOL_SETTINGS.items():
+            if variable not in os.environ and (Path.home() / name).exists():
+                patch.setenv(variable, str(Path.home() / name))
+        for variable in [name for name in os.environ if name.startswith("XDG_")]:
+            patch.delenv(variable)
+        for variable in ("HOME", "USERPROFILE"):
+            patch.setenv(variable, home)
+        yield
