@@ -44,6 +44,7 @@ from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.pupil_changes import refile
+from tests.support.rest import at_rest
 
 AGENCIES = ("district", "sport", "centre")
 STEADY = "centre"
@@ -154,9 +155,8 @@ def found(folder: Path, seed: int, nodes: Nodes, server: PostgresServer | None) 
         server.keep(agencies[ON_SERVER].directory)
     world = SoakRun(random.Random(seed), agencies, relays, nodes, server)
     world.running = {name: nodes.start(agency) for name, agency in agencies.items()}
+    at_rest(nodes)
     for name, agency in agencies.items():
-        sequences = world.running[name].status
-        wait_for(lambda status=sequences: status()["is_sequencing"], f"{name} to found its log")
         grant(agency, "clerk")
         clerk = world.clerks[name] = clerk_of(agency, folder / name)
         told = "basic;7;next_year;2024-09-01;7а"
@@ -321,7 +321,8 @@ def judge(world: SoakRun) -> None:
         for text in world.lists[name]:
             again = clerk.ask("import", clerk.file("marks.csv", text), "--yes")
             assert (again["recorded"], again["already_recorded"]) == (0, PUPILS), (name, again)
-    wait_for(lambda: _is_one_certified_ledger(world), "the same certified logs at all nodes", HEAL_S)
+    at_rest(world.running.values(), HEAL_S)
+    assert not any(log["fork"] for node in world.running.values() for log in node.status()["logs"])
     for agency in world.agencies.values():
         with HttpClient(agency.url) as client:
             report = verify(HttpSource(client), agency.world.ledger_id, level="certified")
@@ -332,17 +333,6 @@ def judge(world: SoakRun) -> None:
 def _is_sent(clerk: Clerk) -> bool:
     _typed(clerk, "outbox", "send")
     return "waiting" not in clerk.states()
-
-
-def _is_one_certified_ledger(world: SoakRun) -> bool:
-    try:
-        shown = [node.status()["logs"] for node in world.running.values()]
-    except LedgerError:
-        return False
-    logs = [{log["origin"]: (log["size"], log["root"]) for log in all_} for all_ in shown]
-    return logs[0] == logs[1] == logs[2] and all(
-        log["certified_size"] == log["size"] and not log["fork"] for all_ in shown for log in all_
-    )
 
 
 def judge_growth(world: SoakRun) -> str:

@@ -26,10 +26,11 @@ from tests.browser.family_steps import (
     write_down,
 )
 from tests.browser.stub_node import FAMILY_PATH
-from tests.support.agencies import Nodes, found_agencies, wait_for
+from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import clerk_of
 from tests.support.operator_commands import ask, back_up, founded
 from tests.support.pupil_changes import at_work
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -124,7 +125,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     node.stop()
     ask(*restore)
     node = nodes.serve(agency)
-    wait_for(lambda: node.status()["is_sequencing"], "the new era")
+    at_rest([node])
     browser.open(address)
     type_digits(browser, digits)
     assert "was restored on" in browser.text and "You can still say no" in browser.text

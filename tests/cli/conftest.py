@@ -10,6 +10,7 @@ from tests.support.agencies import Agency, Nodes, found_agencies
 from tests.support.clerks import NOTICE_2026, RESULTS, Clerk, Computer, clerk_of, go_online, grant
 from tests.support.memory_folder import tmp_path
 from tests.support.memory_ledger import World
+from tests.support.rest import wait_published
 from tests.support.staff_workspace import AGENCY, connected
 
 __all__ = ["tmp_path"]
@@ -60,6 +61,7 @@ def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
 def two_marks(clerk: Clerk) -> None:
     """Record the marks of `RESULTS`."""
     clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
+    wait_published(clerk.agency)
 
 
 @pytest.fixture

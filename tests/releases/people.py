@@ -18,6 +18,7 @@ from node.directory.config import load_config
 from node.service import service
 from tests.support.agencies import PASSPHRASE, ROOT_PASSPHRASE, Agency, Nodes, ServedNode, wait_for
 from tests.support.new_users import NewUser
+from tests.support.rest import at_rest
 
 AGENCIES = ("district", "sport")
 
@@ -80,30 +81,15 @@ class People:
         self.nodes.end()
         self.nodes.served.clear()
 
-    def settle(self) -> None:
-        """Wait until all nodes take entries, and each has the other's newest era certified to its end."""
-
-        def is_settled() -> bool:
-            statuses = [node.status() for node in self.nodes.served]
-            ends = {(status["origin"], status["size"]) for status in statuses}
-            return all(
-                status["is_sequencing"]
-                and status["size"]
-                and ends <= {(log["origin"], log["certified_size"]) for log in status["logs"]}
-                for status in statuses
-            )
-
-        wait_for(is_settled, "the nodes to certify each other")
-
     def pause(self, **span: float) -> None:
         """Switch the nodes off for an hour or more, then wait until each has done its hourly work."""
-        self.settle()
+        at_rest(self.nodes)
         sizes = [node.status()["size"] for node in self.nodes.served]
         self.stop()
         self.clock.advance(**span)
         pairs = list(zip(self.serve(), sizes, strict=True))
         wait_for(lambda: all(node.status()["size"] > size for node, size in pairs), "the hourly entries")
-        self.settle()
+        at_rest(self.nodes)
 
     def award(self, title: str, *more: str, pupil: str = "p1") -> dict[str, Any]:
         """Let the clerk record a prize of today."""

@@ -11,6 +11,7 @@ from ledger.tlog.proof import parse_proof
 from tests.support.agencies import Agency, Nodes, RunningNode, wait_for
 from tests.support.network_namespaces import NamespaceNetwork
 from tests.support.operator_commands import answer_to
+from tests.support.rest import at_rest
 
 AGENCIES = ("centre", "district", "sport", "youth")
 DEADLINE_S = 120
@@ -49,17 +50,11 @@ class RunningNetwork:
         """Return the status of each log at a node, by agency."""
         return {log["origin"].split("/")[1]: log for log in self.running[at].status()["logs"]}
 
-    def is_whole(self, at: Sequence[str] = AGENCIES, logs: Sequence[str] = AGENCIES) -> bool:
-        """Return whether the nodes hold the logs with all acknowledged entries, and certified."""
-        shown = [self.logs(name) for name in at]
-        return all(
-            view[name]["certified_size"] == view[name]["size"] == shown[0][name]["size"] >= self.sizes[name]
-            for view in shown
-            for name in logs
-        )
-
-    def wait_whole(self, at: Sequence[str] = AGENCIES, logs: Sequence[str] = AGENCIES) -> None:
-        self.wait(lambda: self.is_whole(at, logs), f"{', '.join(at)} to certify {', '.join(logs)}")
+    def check_at_rest(self, names: Sequence[str] = AGENCIES) -> None:
+        """Wait until these nodes are at rest, and check that each holds all that they have acknowledged."""
+        at_rest(self.running[name] for name in names)
+        for at, owner in itertools.product(names, names):
+            assert self.logs(at)[owner]["size"] >= self.sizes[owner], (at, owner)
 
     def wait(self, is_done: Any, what: str) -> None:
         try:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from node.service.agency_files import AgencyFiles
-from tests.support.agencies import Agency, Nodes, RunningNode, ServedNode, wait_for
+from tests.support.agencies import Agency, Nodes, RunningNode, ServedNode
 from tests.support.clerks import Clerk, clerk_of
+from tests.support.rest import at_rest
 
 NAMES = ("centre", "district", "sport")
 AWARD = ("contest_award", "title=VSOSH-GEO", "level=school", "result=Gold", "date=2024-11-14")
@@ -43,23 +43,6 @@ class Town:
         logs = {node["origin"].split("/")[1]: node for node in self.running[at].status()["logs"]}
         return logs["district"]["size"], logs["district"]["certified_size"]
 
-    def wait_sequencing(self) -> None:
-        wait_for(lambda: self.running["district"].status()["is_sequencing"], "the answers of the others")
-
-    def wait_certified(self, at: Iterable[str] = ("district",)) -> None:
-        """Wait until the district's whole log is certified. The node may add entries meanwhile."""
-
-        def is_certified() -> bool:
-            size = self.log_size()
-            return all(self.sizes(name) == (size, size) for name in at)
-
-        wait_for(is_certified, "the cosignatures")
-
-    def log_size(self) -> int:
-        """Return the size of the district's log, with leaves that are not published yet."""
-        with AgencyFiles(self.district.config()) as files:
-            return files.state.size
-
     def clerk(self, name: str) -> Clerk:
         return clerk_of(self.district, self.folder / name, name)
 
@@ -77,13 +60,13 @@ class Town:
         self.stop("district")
         self.back_up()
         self.start("district")
-        self.wait_sequencing()
+        at_rest(self.nodes)
         self.stop("centre", "sport")
         yield
         self.stop("district")
         self.restore()
         self.start(*NAMES)
-        self.wait_sequencing()
+        at_rest(self.nodes)
 
     def times_recorded(self, clerk: Clerk) -> dict[str, int]:
         """Return how many entries of a clerk the log has, and how many entries in all."""

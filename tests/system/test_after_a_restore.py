@@ -34,13 +34,14 @@ from pledger.workspace.families.forms import EnteredRequest, countersign, enter,
 from pledger.workspace.families.slips import make_certificate, make_slips
 from pledger.workspace.store.hidden import HIDDEN, SHOWN_AGAIN
 from pledger.workspace.sync.node_recovery import LOSS_REPORT, REQUESTS
-from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
+from tests.support.agencies import Agency, Nodes, ServedNode
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -73,7 +74,7 @@ class District:
 
     def serve(self) -> None:
         self.node = self.nodes.serve(self.agency)
-        wait_for(lambda: self.node.status()["is_sequencing"], "the node to record", 120)
+        at_rest([self.node])
 
     def back_up(self, name: str = "night") -> tuple[object, ...]:
         return back_up(self.agency, self.agency.directory.with_name(name))

@@ -18,9 +18,10 @@ from pledger.dossier.sources import HttpSource
 from pledger.protocol.procedures import fetch_cards, fetch_receipt
 from tests.independent_verifier import formats
 from tests.independent_verifier.tree import split_bundle
-from tests.support.agencies import Agency, Nodes, ServedNode, found_agencies, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -41,22 +42,17 @@ def get(url: str) -> bytes:
         return bytes(answer.read())
 
 
-def is_certified(node: ServedNode, at_least: dict[str, int]) -> bool:
-    logs = {log["origin"].split("/")[1]: log for log in node.status()["logs"]}
-    return all(logs[name]["size"] == logs[name]["certified_size"] >= size for name, size in at_least.items())
-
-
 @pytest.fixture(scope="module")
 def agencies(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Agency]]:
     """Yield three agencies whose nodes run and whose logs are certified, the district's with two entries."""
     nodes, agencies = Nodes(), found_agencies(tmp_path_factory.mktemp("network"), AGENCIES)
     try:
-        started = [nodes.serve(agency) for agency in agencies.values()]
-        wait_for(lambda: all(is_certified(node, dict.fromkeys(AGENCIES, 2)) for node in started), "the pins")
+        for agency in agencies.values():
+            nodes.serve(agency)
+        at_rest(nodes)
         district = agencies["district"]
         accept(district, district.grant(), district.enrol("anna"))
-        sizes = dict.fromkeys(AGENCIES, 2) | {"district": 4}
-        wait_for(lambda: all(is_certified(node, sizes) for node in started), "certification")
+        at_rest(nodes)
         yield agencies
     finally:
         nodes.end()

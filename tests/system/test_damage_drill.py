@@ -32,12 +32,13 @@ from node.admin.signed_drafts import note_draft
 from node.service import notes
 from node.service.folder import SORTS, Remedy, Sort, files_in, sort_of
 from node.service.scrubbing import ROUND_S, Scrubbing
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, wait_for
+from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.clerks import Clerk, clerk_of, stopped_node
 from tests.support.damaged_bytes import flip_bit
 from tests.support.memory_folder import MEMORY
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import ask, founded, grant_by_command, say, write_secret
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -190,7 +191,8 @@ def drill(memory: Path) -> Iterator[Drill]:
         nodes.serve(agency).stop()
         say("repair", "open", "--dir", agency.directory, "--reason", "restored", "--yes")
         running = nodes.serve(agency)
-        wait_for(lambda: running.status()["era"] == 2, "the new era")
+        at_rest(nodes)
+        assert running.status()["era"] == 2
         grant_by_command(agency, "clerk")
         rows = [f"{pupil};{name};basic;7;new;2024-09-01;7а" for pupil, name in zip(CLASS, NAMES, strict=True)]
         made.clerk.enrol(roster="\n".join(["local_id;name;stage;class_level;entry_type;date;class", *rows]))
@@ -264,7 +266,7 @@ def test_the_doctor_names_the_damage_and_its_remedy_works(
     if sort.remedy is Remedy.BACKUP:
         shutil.rmtree(drill.agency.directory / "votes", ignore_errors=True)
         running = nodes.serve(drill.agency)
-        wait_for(lambda: running.status()["is_sequencing"], "the new era")
+        at_rest([running])
         drill.clerk.type("outbox", "send", code=None)
         [left_over] = drill.findings()
         drill.follow(left_over)

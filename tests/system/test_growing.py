@@ -19,13 +19,11 @@ from typing import Any
 
 import pytest
 
-from pledger.client.http_client import HttpClient
 from pledger.protocol.invitation import parse_invitation
-from pledger.protocol.messages import Unreachable
-from pledger.protocol.procedures import fetch_json
-from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, wait_for
+from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, Agency, RunningNode
 from tests.support.network_namespaces import NamespaceNetwork, network_of
 from tests.support.new_users import NewUser
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -90,29 +88,15 @@ class Operator:
             said += line
         return process, code[1]
 
-    def run_node(self) -> None:
-        self.begin("node", "run", stderr=subprocess.DEVNULL)
-
-    def logs(self) -> list[dict[str, Any]]:
-        """Return the status of each log at the node; nothing while the node starts."""
-        try:
-            with HttpClient(self.url) as client:
-                return list(client.run(fetch_json("/v1/status"))["logs"])
-        except Unreachable:
-            return []
+    def run_node(self) -> RunningNode:
+        agency = Agency(None, self.name, self.user.directory, 8700, self.network.host(self.name))  # type: ignore[arg-type]
+        return RunningNode(agency, self.begin("node", "run", stderr=subprocess.DEVNULL), Path(os.devnull))
 
 
 def answer_of(process: subprocess.Popen[str]) -> dict[str, Any]:
     printed, error = process.communicate(timeout=DEADLINE_S)
     assert process.returncode == 0, error
     return dict(json.loads(printed))
-
-
-def wait_until_certified(*operators: Operator) -> None:
-    def is_certified(logs: list[dict[str, Any]]) -> bool:
-        return len(logs) == len(operators) and all(0 < log["size"] == log["certified_size"] for log in logs)
-
-    wait_for(lambda: all(is_certified(one.logs()) for one in operators), "all logs to be certified", 180)
 
 
 @pytest.fixture
@@ -126,8 +110,8 @@ def operators(tmp_path: Path) -> Iterator[list[Operator]]:
 def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_path: Path) -> None:
     district, sport, centre, youth = operators
     first = district.ask("init", *district.own_options, "--record-schema", "russia")["invitation"]
-    district.run_node()
-    wait_for(district.logs, "the first node")
+    nodes = [district.run_node()]
+    at_rest(nodes)
     (tmp_path / "notice.txt").write_text("what is recorded, and why")
     notice = ("--notice-file", tmp_path / "notice.txt", "--shown-on", "2026-09-01")
     district.ask("import", REPOSITORY / "cli/samples/roster.csv", *notice, "--yes")
@@ -146,9 +130,9 @@ def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_p
     assert "no request has the check code" in district.fail("admit", wrong, recovery, "--yes")
     assert district.ask("admit", code, recovery, "--yes")["is_in_force"]
     assert sport.ask("join", "--wait", "--yes", "--recovery-code", recovery)["is_admitted"]
-    sport.run_node()
+    nodes.append(sport.run_node())
     assert "was used" in district.fail("admit", code, "--yes")
-    wait_until_certified(district, sport)
+    at_rest(nodes)
 
     second = sport.ask("invite")["invitation"]
     joins, codes = zip(centre.apply(second), youth.apply(second), strict=True)
@@ -156,11 +140,13 @@ def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_p
     sport.ask("admit", *reversed(codes), "--yes")
     for newcomer, process in zip((centre, youth), joins, strict=True):
         assert answer_of(process)["version"] == 3
-        newcomer.run_node()
-    wait_until_certified(*operators)
+        nodes.append(newcomer.run_node())
+    at_rest(nodes, 180)
 
     ledger_id = parse_invitation(first).ledger_id.hex()
     assert (
         youth.ask("verify", youth.url, "--ledger", ledger_id, "--level", "certified")["verdict"] == "verified"
     )
-    assert [log["certified_size"] > 2 for log in youth.logs() if "/district/" in log["origin"]] == [True]
+    assert [
+        log["certified_size"] > 2 for log in nodes[-1].status()["logs"] if "/district/" in log["origin"]
+    ] == [True]

@@ -30,7 +30,7 @@ def founded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNetwork
         made = RunningNetwork(network, nodes, agencies, sizes=dict.fromkeys(AGENCIES, 2))
         try:
             made.start(*AGENCIES)
-            made.wait_whole()
+            made.check_at_rest()
             yield made
         finally:
             nodes.end()
@@ -39,7 +39,7 @@ def founded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNetwork
 @pytest.fixture
 def ledger(founded: RunningNetwork) -> Iterator[RunningNetwork]:
     """Yield the network, whole before and healed after the test."""
-    founded.wait_whole()
+    founded.check_at_rest()
     yield founded
     founded.network.heal()
 
@@ -51,13 +51,13 @@ def test_one_cut_off_goes_on_alone_and_all_agree_after_it(ledger: RunningNetwork
     ledger.append("youth")
     for _ in range(2):
         ledger.append(*rest)
-        ledger.wait_whole(rest, rest)
+        ledger.check_at_rest(rest)
     alone = ledger.logs("youth")
     assert alone["youth"]["size"] >= ledger.sizes["youth"] > alone["youth"]["certified_size"]
     assert all(alone[name]["size"] < ledger.sizes[name] for name in rest)
     assert all(ledger.logs(name)["youth"]["size"] < ledger.sizes["youth"] for name in rest)
     ledger.network.heal()
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_two_halves_certify_nothing_and_all_agree_after_it(ledger: RunningNetwork) -> None:
@@ -67,22 +67,18 @@ def test_two_halves_certify_nothing_and_all_agree_after_it(ledger: RunningNetwor
         ledger.network.refuse(other, first)
     ledger.append(*AGENCIES)
     for half in halves:
-        pairs = list(itertools.product(half, half))
-        ledger.wait(
-            lambda pairs=pairs: all(ledger.logs(at)[of]["size"] >= ledger.sizes[of] for at, of in pairs),
-            "each half to hold its own",
-        )
+        ledger.check_at_rest(half)
         for at in half:
             shown = ledger.logs(at)
             assert all(shown[of]["certified_size"] < ledger.sizes[of] for of in half)
     ledger.network.heal()
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_entries_pass_by_the_others_where_a_link_is_cut_one_way(ledger: RunningNetwork) -> None:
     ledger.network.refuse("sport", "district")
     ledger.append("district", "sport")
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_a_node_that_lets_nobody_in_takes_part(ledger: RunningNetwork) -> None:
@@ -92,17 +88,17 @@ def test_a_node_that_lets_nobody_in_takes_part(ledger: RunningNetwork) -> None:
             ledger.network.refuse("sport", sender, "-p", "tcp", "--syn")
     rest = [name for name in AGENCIES if name != "sport"]
     ledger.append(*rest)
-    ledger.wait_whole(AGENCIES, rest)
+    ledger.check_at_rest()
     ledger.append("sport")
     ledger.network.heal()
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_a_third_of_all_packets_lost_costs_time_only(ledger: RunningNetwork) -> None:
     ledger.network.lose(0.3)
     for _ in range(3):
         ledger.append(*AGENCIES)
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_a_killed_node_keeps_all_that_it_acknowledged(ledger: RunningNetwork) -> None:
@@ -110,11 +106,11 @@ def test_a_killed_node_keeps_all_that_it_acknowledged(ledger: RunningNetwork) ->
     ledger.running.pop("district").kill()
     rest = list(ledger.running)
     ledger.append(*rest)
-    ledger.wait_whole(rest, rest)
+    ledger.check_at_rest(rest)
     ledger.start("district")
-    ledger.wait_whole()
+    ledger.check_at_rest()
     ledger.append("district")
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_all_killed_at_once_they_come_up_by_themselves(ledger: RunningNetwork) -> None:
@@ -124,12 +120,12 @@ def test_all_killed_at_once_they_come_up_by_themselves(ledger: RunningNetwork) -
     for node in ledger.running.values():
         node.kill()
     ledger.start(*AGENCIES)
-    ledger.wait_whole()
+    ledger.check_at_rest()
 
 
 def test_the_dossier_of_it_all_verifies_as_certified(ledger: RunningNetwork, tmp_path: Path) -> None:
     ledger.append("district")
-    ledger.wait_whole()
+    ledger.check_at_rest()
     urls = [word for name in ("sport", "youth") for word in ("--from", ledger.agencies[name].url)]
     say("export", *urls, "-o", str(tmp_path / "dossier.zip"))
     ledger_id = ledger.agencies["district"].world.ledger_id.hex()

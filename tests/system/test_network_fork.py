@@ -26,6 +26,7 @@ from pledger.protocol.submission import Submission
 from tests.support.agencies import PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies, post, wait_for
 from tests.support.network_namespaces import NamespaceNetwork, network_of
 from tests.support.operator_commands import registrar, write_secret
+from tests.support.rest import at_rest
 from tests.support.running_network import AGENCIES, DEADLINE_S, RunningNetwork
 
 pytestmark = pytest.mark.slow
@@ -73,7 +74,7 @@ def ledger(tmp_path: Path) -> Iterator[RunningNetwork]:
             path.write_text(text.replace(f'"{url}"', f'"{url}", "{spare_of(made).url}"'))
         try:
             made.start(*AGENCIES)
-            made.wait_whole()
+            made.check_at_rest()
             yield made
         finally:
             nodes.end()
@@ -124,16 +125,6 @@ def is_caught(ledger: RunningNetwork, at: str) -> bool:
     return bool(fork.get("is_proven") and fork.get("branches"))
 
 
-def is_mended(ledger: RunningNetwork, at: str, size: int = 1) -> bool:
-    """Return whether a node shows ``size`` entries of the new era, and all logs certified to their ends."""
-    wanted = {ERA_2: size} | {f"test/{name}/1": ledger.sizes[name] + 1 for name in OTHERS}
-    logs = {log["origin"]: log for log in ledger.running[at].status()["logs"]}
-    return all(
-        origin in logs and least <= logs[origin]["size"] == logs[origin]["certified_size"]
-        for origin, least in wanted.items()
-    )
-
-
 @pytest.mark.long
 def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(
     ledger: RunningNetwork, tmp_path: Path
@@ -141,7 +132,7 @@ def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(
     own = ledger.agencies[OWNER]
     before = take(own, own.grant("clerk"))
     ledger.sizes[OWNER] += 1
-    ledger.wait_whole()
+    ledger.check_at_rest()
     ledger.network.cut_off(OWNER)
     spare = clone(ledger, tmp_path / "disk")
     cloned = ledger.nodes.start(spare, "--alone")
@@ -162,15 +153,18 @@ def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(
     assert not ledger.running[OWNER].status()["is_sequencing"]
     cloned.stop()
     mend(ledger, tmp_path)
-    for name in AGENCIES:
-        ledger.wait(lambda name=name: is_mended(ledger, name), f"{name} to certify the new era")
+    at_rest(ledger.nodes)
+    assert own.status()["origin"] == ERA_2
+    assert all(ledger.logs(name)[name]["size"] > ledger.sizes[name] for name in OTHERS), (
+        "all pin the new card"
+    )
     check_nothing_lost(own, acknowledged)
     size = receipt_of(own, own.grant("after the repair")).index + 1
     take(
         own, enrolments[SPARE]
     )  # its author has the bodies that only the clone had; sent again it adds nothing
-    for name in AGENCIES:
-        ledger.wait(lambda name=name: is_mended(ledger, name, size), f"{name} to certify what comes after")
+    at_rest(ledger.nodes)
+    assert own.status()["size"] >= size
     check_dossier(ledger, tmp_path)
 
 

@@ -22,9 +22,10 @@ import pytest
 from ledger.tlog.note import format_vkey, parse_note, verifier_of
 from ledger.tlog.policy import has_quorum
 from pledger.dossier.policy_file import read_witnesses
-from tests.support.agencies import Agency, Nodes, ServedNode, found_agencies, is_certified, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies, wait_for
 from tests.support.operator_commands import accept, ask, say
 from tests.support.ports import free_ports
+from tests.support.rest import at_rest
 from tests.support.source_texts import ROOT
 
 pytestmark = pytest.mark.slow
@@ -77,18 +78,6 @@ def refusal(agency: Agency) -> str:
     return "".join(finding["text"] for finding in findings if finding["state"] == "outside_witness")
 
 
-def settle(running: list[ServedNode], size: int = 2) -> None:
-    """Wait until all nodes show the same certified logs, and the first has at least ``size`` entries."""
-
-    def is_settled() -> bool:
-        statuses = [node.status() for node in running]
-        heads = {frozenset((log["origin"], log["root"]) for log in status["logs"]) for status in statuses}
-        is_ready = all(status["is_sequencing"] and is_certified(status) for status in statuses)
-        return is_ready and len(heads) == 1 and statuses[0]["size"] >= size
-
-    wait_for(is_settled, "the nodes to agree")
-
-
 @dataclass
 class Rewrite:
     """The district after the rewrite, and the folder with what outsiders have kept from before."""
@@ -108,11 +97,11 @@ def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
     def running_with(*clerks: str) -> Iterator[None]:
         """Run all nodes, after the district has given rights to these clerks."""
         try:
-            running = [nodes.serve(agency) for agency in agencies]
-            settle(running)
-            size = running[0].status()["size"]
+            for agency in agencies:
+                nodes.serve(agency)
+            at_rest(nodes)
             accept(district, *map(district.grant, clerks))
-            settle(running, size + len(clerks))
+            at_rest(nodes)
             yield
         finally:
             nodes.end()
@@ -139,7 +128,7 @@ def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
 
 def test_the_new_history_is_certified_and_verifies_by_itself(rewrite: Rewrite) -> None:
     district = rewrite.district
-    wait_for(lambda: not problems(verified(district, district.url, "--level", "certified")), "the verdict")
+    assert not problems(verified(district, district.url, "--level", "certified"))
 
 
 def test_an_earlier_dossier_alone_catches_the_rewrite(rewrite: Rewrite) -> None:

@@ -51,10 +51,11 @@ from pledger.protocol.signed_request import (
     ask_scopes,
     ask_staff,
 )
-from tests.support.agencies import Agency, Nodes, found_agencies, mark, post, records_of, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies, mark, post, records_of
 from tests.support.family_client import ask_family
 from tests.support.memory_ledger import key, portfolio_of, record, seed
 from tests.support.operator_commands import accept
+from tests.support.rest import at_rest
 
 Result = TypeVar("Result")
 OLD, SCHOOLS, RECIPIENTS = "school-7", ("school-8", "school-9"), ("north", "south")
@@ -196,12 +197,8 @@ class SchoolDistrict:
         share = share_of(number, self.agency.world.ledger_id, "district")
         query = Query(agency=recipient, share=share, scopes=(home.scope_opening("clerk"),))
         clerk = Caller(self.agency, key(f"{recipient} clerk"))
-
-        def is_shown() -> bool:
-            """Return whether the clerk is answered. The district's node has to copy the grant first."""
-            return isinstance(clerk.run(partial(ask_query, query)), dict)
-
-        wait_for(is_shown, "the other agency's log")
+        at_rest(node for node in nodes if node.agency.world is home.world)  # a test may run two ledgers
+        assert isinstance(clerk.run(partial(ask_query, query)), dict)
 
 
 def slip_of(printed: SigningKey, school: str) -> dict[str, bytes]:

@@ -6,7 +6,6 @@ the clerk types the usual commands.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +14,7 @@ import pytest
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, exchange, grant
 from tests.support.operator_commands import ask, write_secret
+from tests.support.rest import at_rest
 from tests.support.town import AWARD, NAMES, Town
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
@@ -29,10 +29,10 @@ def town(tmp_path: Path, nodes: Nodes) -> Town:
     made = Town(tmp_path, found_agencies(tmp_path / "agencies", NAMES), nodes)
     write_secret(made.district.directory / "keys" / "root.key", "district root", "root")
     made.start(*NAMES)
-    made.wait_sequencing()
+    at_rest(nodes)
     grant(made.district, "clerk", "colleague")
     made.clerk("clerk").enrol()
-    made.wait_certified(NAMES)
+    at_rest(nodes)
     return made
 
 
@@ -52,17 +52,6 @@ def log_at(town: Town, at: str, origin: str) -> dict[str, Any]:
     return next((log for log in logs if log["origin"] == origin), {})
 
 
-def wait_era(town: Town, at: Iterable[str] = NAMES) -> None:
-    """Wait until the second era is certified to its end at the given nodes."""
-
-    def is_whole(one: str) -> bool:
-        log = log_at(town, one, SECOND)
-        return bool(log) and 0 < log["size"] == log["certified_size"]
-
-    names = list(at)
-    wait_for(lambda: all(map(is_whole, names)), "the new era to be certified", DEADLINE_S)
-
-
 def fork(town: Town) -> tuple[str, str]:
     """Fork the district's log by a restored backup; return the ids of an entry of each branch."""
     clerk, colleague = clerk_in(town), town.clerk("colleague")
@@ -70,9 +59,9 @@ def fork(town: Town) -> tuple[str, str]:
     town.stop("district")
     town.back_up()
     town.start("district")
-    town.wait_sequencing()
+    at_rest(town.nodes)
     held = append(clerk, 14)
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     town.stop(*NAMES)
     town.restore()
     town.running["district"] = town.nodes.start(town.district, "--alone")
@@ -95,8 +84,8 @@ def open_era(town: Town, *words: str) -> dict[str, Any]:
     if "district" in town.running:
         town.stop("district")
     town.start("district")
-    wait_for(lambda: town.running["district"].status()["era"] == 2, "the new era", DEADLINE_S)
-    town.wait_sequencing()
+    at_rest(town.nodes)
+    assert town.district.status()["era"] == 2
     return value
 
 
@@ -111,11 +100,10 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     waiting = append(clerk, 16, "--offline")
     assert listed(clerk)[waiting]["state"] == "waiting"
     open_era(town)
-    wait_era(town)
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-17", "--pupil", "7a-01")
     assert f"continues in {SECOND}" in said.stderr and "another history" not in said.stderr
     assert {row["state"] for row in listed(clerk).values()} == {"accepted"}
-    wait_era(town)
+    at_rest(town.nodes)
     assert clerk.type("outbox", "send").stderr.count("proves nothing") == 0
     entries = listed(clerk)
     assert len(entries) == 4 and all(row["certified"] for row in entries.values()), entries
@@ -136,7 +124,6 @@ def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town
     backup = clerk_in(town).ask("staff", "backup", tmp_path)["backup"]
     fork(town)
     open_era(town)
-    wait_era(town)
     restored = Clerk(town.district, "clerk", tmp_path / "new computer")
     assert restored.ask("staff", "restore", backup)["entries"] == 1
     assert restored.workspace.target().log.name == SECOND
@@ -148,8 +135,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
     sources = [f"--from={agency.url}" for agency in town.agencies.values()]
     tmp_path.mkdir(exist_ok=True)
     dossier = tmp_path / "dossier.zip"
-    checked = ("verify", town.agencies["sport"].url, *ledger, "--level", "certified")
-    wait_for(lambda: clerk.type(*checked, code=None).exit_code == 0, "every log to be certified to its end")
+    at_rest(town.nodes)
     clerk.type("export", *sources, "-o", dossier, *ledger)
     for place in (dossier, town.agencies["sport"].url):
         assert clerk.ask("verify", place, *ledger, "--level", "certified")["verdict"] == "verified"
@@ -171,7 +157,6 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
     town.stop("district")
     town.start("centre", "sport")
     open_era(town, "--reason", "key_lost")
-    wait_era(town)
     assert entry in clerk.ask("outbox", "send")["certified"]
     shown = clerk.ask("show", entry)["receipt"]
     assert shown["origin"] == "test/district/1" and sorted(shown["cosigned"]) == list(NAMES)
@@ -184,7 +169,6 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
 
 def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     open_era(town, "--reason", "key_stolen", "--rotate", "sealing")
-    wait_era(town)
     directory = town.district.directory
     write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
     home = town.folder / "newcomer"
@@ -207,13 +191,13 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     def rows() -> dict[str, dict[str, str]]:
         return {row["key"]: row for row in environment.ask("staff", "list")["staff"]}
 
-    wait_for(lambda: made["key"] in rows(), "the grant to be published")
+    at_rest(town.nodes)
     assert rows()[made["key"]]["granted_at"].startswith("2:")
     assert rows()[clerk_in(town).key]["granted_at"].startswith("1:")
     lost = environment.ask("staff", "lost", "--since", "2026-01-01", "--key", clerk_in(town).key)
     assert lost["suspect_from"].startswith("1:")
     ask("staff", "revoke", made["key"], "--agency-dir", directory)
-    wait_for(lambda: rows()[made["key"]]["revoked_at"], "the revocation to be published")
+    at_rest(town.nodes)
     assert rows()[made["key"]]["revoked_at"].startswith("2:")
     clerk = clerk_in(town)
     assert append(clerk, 18) in {
@@ -227,9 +211,9 @@ def test_what_a_restored_node_lacks_comes_back_from_the_outbox(town: Town) -> No
     town.stop("district")
     town.back_up()
     town.start("district")
-    town.wait_sequencing()
+    at_rest(town.nodes)
     entry = append(clerk, 14)
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     clerk.type("outbox", "send")
     town.stop("district")
     town.restore()
@@ -242,14 +226,14 @@ def test_what_a_restored_node_lacks_comes_back_from_the_outbox(town: Town) -> No
         "the leaves",
     )
     open_era(town, "--reason", "restored")
-    wait_era(town)
     [record] = clerk.ask("show", entry)["records"]
     said = clerk.type("outbox", "send").stderr
     assert "had lost the content of 1 entry" in said
     assert listed(clerk)[entry]["certified"]
     assert "content" not in clerk.type("outbox", "send").stderr
     clerk.ask("withdraw", record["record"], "--reason", "entered_in_error", "--yes")
-    wait_for(lambda: town.times_recorded(clerk)["private"] == 3, "the withdrawal to be published")
+    at_rest(town.nodes)
+    assert town.times_recorded(clerk)["private"] == 3
 
 
 def test_a_clerk_is_not_led_back_to_an_era_that_is_over(town: Town, tmp_path: Path) -> None:
@@ -258,9 +242,8 @@ def test_a_clerk_is_not_led_back_to_an_era_that_is_over(town: Town, tmp_path: Pa
     town.stop("district")
     town.back_up()
     town.start("district")
-    town.wait_sequencing()
+    at_rest(town.nodes)
     open_era(town, "--reason", "key_stolen")
-    wait_era(town)
     append(clerk, 14)
     town.stop(*NAMES)
     town.restore()
@@ -286,4 +269,5 @@ def test_clerks_of_one_agency_alone_follow_too(tmp_path: Path, nodes: Nodes) -> 
     open_era(town, "--reason", "key_lost")
     append(clerk, 15)
     assert listed(clerk)[waiting]["state"] == "accepted"
-    wait_for(lambda: town.times_recorded(clerk)["private"] == 3, "all to be published")
+    at_rest(nodes)
+    assert town.times_recorded(clerk)["private"] == 3

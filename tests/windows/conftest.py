@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.agencies import Nodes, wait_for
+from tests.support.agencies import Nodes
 from tests.support.clerks import NOTICE
 from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.rest import at_rest
 from tests.windows.wine import Windows, windows_in
 
 SURNAMES = ("Сказкина", "Небывалова", "Д'Артаньян", "Придумова", "Выдумкина")
@@ -33,15 +34,17 @@ def url(windows: Windows, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
     with contextlib.ExitStack() as stack:
         nodes = Nodes()
         stack.callback(nodes.end)
-        node = registrar.serve(nodes)
-        wait_for(lambda: node.status()["size"], "the opening")
+        registrar.serve(nodes)
+        at_rest(nodes)
         code = windows.ask("join", invitation, "--school", "school-7")["check_code"]
         registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Школа № 7", "--yes")
+        at_rest(nodes)
 
         rows = [f"p{number};{name};basic;7;new;2024-09-01;7а" for number, name in enumerate(CLASS)]
         text = "\r\n".join(["local_id;name;stage;class_level;entry_type;date;class", *rows])
         (windows.profile / "7а класс.csv").write_bytes(text.encode("cp1251"))
         windows.ask("import", "7а класс.csv", *NOTICE, "--yes")
+        at_rest(nodes)
         yield registrar.url
 
 

@@ -36,9 +36,10 @@ from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
 from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
-from tests.support.agencies import Agency, Nodes, found_agencies, is_certified, mark, records_of, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
 from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import HOUR, seed
+from tests.support.rest import at_rest
 from tests.support.school import ANNA, SHARED, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
 from tools.bench import filled
@@ -133,8 +134,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     gc.freeze()
     try:
         with watch.watching():
-            district, _ = (nodes.serve(agencies[name], is_vouched=True) for name in AGENCIES)
-            wait_for(lambda: is_certified(district.status()), "the other node's copy", deadline_s=300)
+            at_rest([nodes.serve(agencies[name], is_vouched=True) for name in AGENCIES], deadline_s=300)
             asyncio.run(_flood(agencies["district"], agencies["sport"], FLOOD_S[size]))
     finally:
         nodes.end()

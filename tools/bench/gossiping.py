@@ -22,6 +22,7 @@ from pledger.client.http_client import HttpClient
 from pledger.protocol.heads import HeadList, encode_head_list
 from pledger.protocol.procedures import fetch_head_list
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.rest import at_rest
 from tools.bench.measuring import Measurement, Size, processor_s
 
 INTERVALS = {"publish_interval_s": 1.0, "pull_interval_s": 1.0}
@@ -76,7 +77,7 @@ def _certification_s(folder: Path, appends: int) -> float:
         running = [nodes.start(agency, wait=False) for agency in agencies.values()]
         for node in running:
             nodes.wait_ready(node)
-        wait_for(lambda: all(_is_settled(agency, 3) for agency in agencies.values()), "the founding")
+        at_rest(nodes)
 
         def is_certified(size: int) -> bool:
             return all(_size(node, owner, "certified_size") >= size for node in running)

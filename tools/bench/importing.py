@@ -38,6 +38,7 @@ from pledger.workspace.sync import delivery
 from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import clerk_of
 from tests.support.memory_ledger import HOUR, key, portfolio_of, seed
+from tests.support.rest import at_rest
 from tests.support.staff_workspace import PASSPHRASE
 from tools.bench import filled, libsodium
 from tools.bench.measuring import Measurement, Size
@@ -126,7 +127,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         running = [nodes.start(agency, wait=False) for agency in agencies.values()]
         for node in running:
             nodes.wait_ready(node)
-        wait_for(lambda: _is_certified(running[0]), "certification", 600)
+        at_rest(nodes, 600)
         imported = cache(partial(_import, running[0], scratch, ROWS[size]))
 
         def speed(shape: ListShape, step: str) -> Callable[[], float]:
@@ -223,10 +224,9 @@ def _read_portfolio(agency: Agency) -> float:
     return seconds * 1000
 
 
-def _is_certified(node: RunningNode, size: int | None = None) -> bool:
-    """Return whether the node's own log is certified up to ``size``, or else to its end."""
-    log = node.status()["logs"][0]
-    return bool(log["certified_size"] >= (size or log["size"]) > 1)
+def _is_certified(node: RunningNode, size: int) -> bool:
+    """Return whether the node's own log is certified up to ``size``."""
+    return bool(node.status()["logs"][0]["certified_size"] >= size)
 
 
 def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, number: int) -> ImportSpeeds:

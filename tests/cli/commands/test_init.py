@@ -17,8 +17,9 @@ from node.directory.rosters import load_rosters
 from pledger.base.keyfile import is_passphrase_of
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import open_workspace
-from tests.support.agencies import PASSPHRASE, Nodes, wait_for
+from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.new_users import NewUser
+from tests.support.rest import at_rest
 
 
 @pytest.fixture
@@ -28,8 +29,8 @@ def founder(tmp_path: Path) -> NewUser:
 
 def check_founded(founder: NewUser, nodes: Nodes) -> None:
     """Check that the node records, and that its log has granted the founder's key."""
-    node = founder.serve(nodes)
-    wait_for(lambda: node.status()["is_sequencing"] and node.status()["size"] > 1, "the grant")
+    founder.serve(nodes)
+    at_rest(nodes)
     key = open_workspace(founder.home / ".pledger").public_key().hex()
     assert [row["key"] for row in founder.ask("staff", "list")["staff"]] == [key]
 

@@ -23,6 +23,7 @@ from pledger.workspace.store.folder import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
 from tests.support.clerks import MARK_FIELDS, NOTICE, ROSTER
 from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -85,7 +86,7 @@ def three(founder: NewUser, nodes: Nodes) -> list[NewUser]:
 # Staff.
 
 
-def test_a_colleague_is_admitted_once(founder: NewUser) -> None:
+def test_a_colleague_is_admitted_once(founder: NewUser, nodes: Nodes) -> None:
     head = beside(founder, "head")
     code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     assert head.ask("join")["check_code"] == code
@@ -97,7 +98,8 @@ def test_a_colleague_is_admitted_once(founder: NewUser) -> None:
     before = founder.files()
     assert "was used already" in founder.say("admit", code, *RIGHTS, code=4)
     assert founder.files() == before
-    wait_for(lambda: head.ask("join")["is_admitted"], "the grant to be published")
+    at_rest(nodes)
+    assert head.ask("join")["is_admitted"]
 
 
 def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes) -> None:
@@ -108,7 +110,8 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     made = feed.ask("join", invitation_of(founder), "--school", "school-7")
     rights = ("--role", "feed", "--kinds", "subject_result", "--until", LAST_DAY, "--yes")
     assert "has one key so far" in founder.say("admit", made["check_code"], *rights)
-    wait_for(lambda: feed.ask("join")["is_admitted"], "the grant to be published")
+    at_rest(nodes)
+    assert feed.ask("join")["is_admitted"]
     roster.write_text(ROSTER, encoding="utf-8")
     founder.say("import", roster, "--yes", *NOTICE)
     office = founder.ask("staff", "colleagues", "--add", made["key"], "--folder", tmp_path)["key"]
@@ -164,13 +167,14 @@ def test_a_false_invitation_makes_no_key(founder: NewUser, who: tuple[str, ...],
 
 
 def test_a_registrar_without_the_nodes_database_knows_a_used_request(
-    founder: NewUser, tmp_path: Path
+    founder: NewUser, tmp_path: Path, nodes: Nodes
 ) -> None:
     head, copy = beside(founder, "head"), tmp_path / "copy"
     code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
     founder.say("admit", code, *RIGHTS)
-    wait_for(lambda: head.ask("join")["is_admitted"], "the grant to be published")
+    at_rest(nodes)
+    assert head.ask("join")["is_admitted"]
     assert "was used already" in founder.say("admit", code, *RIGHTS, "--dir", copy, code=4)
 
 
@@ -186,8 +190,8 @@ def test_a_founder_that_has_moved_is_found_at_its_new_address(founder: NewUser, 
     (sport, code), notary = applicant(moved, "sport"), recovery_code(moved)
     moved.say("admit", code, notary, "--yes")
     sport.say("join", "--yes", "--recovery-code", notary)
-    node = sport.serve(nodes)
-    wait_for(lambda: all(log["certified_size"] for log in node.status()["logs"]), "both logs to be certified")
+    sport.serve(nodes)
+    at_rest(nodes)
 
 
 def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUser, nodes: Nodes) -> None:
@@ -209,8 +213,8 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     assert "is in no ledger yet" in sport.say("node", "run", code=2)
     assert sport.files() == before
     assert "sport joins" in sport.say("join", answers=[own, "yes"])
-    node = sport.serve(nodes)
-    wait_for(lambda: all(log["certified_size"] for log in node.status()["logs"]), "both logs to be certified")
+    sport.serve(nodes)
+    at_rest(nodes)
     assert not load_config(sport.directory).peers
 
 

@@ -35,6 +35,7 @@ from tests.support.clerks import (
     other_marks,
 )
 from tests.support.memory_ledger import DAY
+from tests.support.rest import at_rest
 from tests.support.staff_workspace import down
 
 
@@ -268,7 +269,7 @@ def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(
     assert (answer["recorded"], answer["waiting"]) == (2, 4)
     again = nodes.serve(clerk.agency)
     assert clerk.ask("outbox", "send")["recorded"] == 4
-    wait_for(lambda: again.status()["size"] >= 6, "the opening, the grant, the class and three lists")
+    at_rest([again])  # with the opening, the grant, the class and three lists
     assert (again.status()["size"], clerk.states()) == (6, ["accepted"] * 4)
     assert clerk.ask("outbox", "send")["entries"] == []
 

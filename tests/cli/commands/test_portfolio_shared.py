@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from pledger.workspace.families.shares import QUERIES, AnsweredQuery
-from tests.support.agencies import Nodes, found_agencies, wait_for
+from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.rest import at_rest
 
 UNTIL = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=30)).date()
 
@@ -24,24 +25,20 @@ class SharingParties:
     sport: Clerk
     slip: HeldSlip
 
-    def knows_the_grant(self) -> bool:
-        """Return whether the school's node has copied the other agency's grant."""
-        told = self.sport.type("portfolio", "--shared", "0" * 16, "--at", "district", code=None).stderr
-        return "Ask the family" in told
-
 
 @pytest.fixture
 def region(tmp_path: Path, nodes: Nodes) -> SharingParties:
     agencies = found_agencies(tmp_path / "agencies", ("district", "sport"))
-    served = [nodes.serve(agency) for agency in agencies.values()]
-    for agency, node in zip(agencies.values(), served, strict=True):
-        wait_for(lambda node=node: node.status()["is_sequencing"], f"{agency.name} to found its log")
+    for agency in agencies.values():
+        nodes.serve(agency)
+    at_rest(nodes)
+    for agency in agencies.values():
         grant(agency, "clerk")
     school, sport = (clerk_of(agency, tmp_path / name) for name, agency in agencies.items())
     school.enrol()
     school.type("import", school.file("marks.csv", RESULTS), "--yes")
     made = SharingParties(school, sport, slips_of(school, "7a-01")[0].open())
-    wait_for(made.knows_the_grant, "the district to replicate the grant of sport")
+    at_rest(nodes)
     return made
 
 

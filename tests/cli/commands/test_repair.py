@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
-from tests.support.agencies import PASSPHRASE, Nodes, wait_for
+from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.operator_commands import ask, founded, registrar, say
+from tests.support.rest import at_rest
 
 
 def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
@@ -28,8 +29,8 @@ def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
     value = ask(*words)
     assert value["origin"] == "test/district/2" and value["kept"]["size"] == size
     running = nodes.serve(district)
-    wait_for(lambda: running.status()["era"] == 2, "the new era")
-    wait_for(lambda: running.status()["is_sequencing"], "the log to go on")
+    at_rest(nodes)
+    assert running.status()["era"] == 2
 
 
 def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Nodes) -> None:
@@ -48,7 +49,8 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     ask("repair", "open", entry, "--dir", district.directory)
     running.stop()
     running = nodes.serve(district)
-    wait_for(lambda: running.status()["era"] == 2 and running.status()["is_sequencing"], "the new era")
+    at_rest(nodes)
+    assert running.status()["era"] == 2
     ask("repair", "open", entry, "--dir", district.directory, code=2)
 
 
@@ -70,9 +72,7 @@ def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes)
 def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) -> None:
     made = founded(tmp_path, ("district", "sport"))
     running = [nodes.serve(agency) for agency in made.values()]
-    wait_for(lambda: all(node.status()["is_sequencing"] for node in running), "both to have heard")
-    logs = lambda: [log for node in running for log in node.status()["logs"]]  # noqa: E731
-    wait_for(lambda: all(log["size"] and log["certified_size"] == log["size"] for log in logs()), "rest")
+    at_rest(running)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     district, sport = made["district"].directory, made["sport"].directory
     ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)

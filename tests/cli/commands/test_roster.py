@@ -19,10 +19,11 @@ from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from tests.support import roster_versions
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, wait_for
+from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
 from tests.support.ports import free_ports
+from tests.support.rest import at_rest
 
 NAMES = ("centre", "district", "sport")
 
@@ -75,14 +76,8 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_replicated(
     finish(roster, signatures, north, "--from", made["sport"].url, *ledger, *peers)
     assert len(load_config(north.directory).peers) == 3
     finish(roster, signatures, made["district"])
-    running = [*nodes.served, nodes.serve(north)]
-
-    def sizes(node: ServedNode) -> list[int]:
-        return [log["size"] for log in node.status()["logs"]]
-
-    wait_for(
-        lambda: all(len(sizes(node)) == 4 and min(sizes(node)) >= 1 for node in running), "all to hold all"
-    )
+    nodes.serve(north)
+    at_rest(nodes)
     with HttpClient(made["sport"].url) as client:
         report = verify(HttpSource(client), made["sport"].world.ledger_id)
     assert report.verdict == "verified" and len(report.logs) == 4
@@ -93,20 +88,15 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     """The end is read from a node. A signer compares the end with its own copy, and refuses a false root."""
     made = founded(tmp_path, (*NAMES, "north"))
     running = {name: nodes.serve(agency) for name, agency in made.items()}
-    wait_for(lambda: running["north"].status()["is_sequencing"], "all to have heard")
+    at_rest(nodes)
     accept(made["north"], made["north"].grant())
     rest = [made[name] for name in NAMES]
-
-    def ends() -> set[int]:
-        logs = [log for name in NAMES for log in running[name].status()["logs"]]
-        return {log["size"] for log in logs if log["origin"] == "test/north/1"}
-
-    wait_for(lambda: min(ends()) >= 2, "what north wrote")
+    at_rest(nodes)
+    size = made["north"].status()["size"]
     running["north"].stop()
-    wait_for(lambda: len(ends()) == 1, "the same of north everywhere")
     roster = drafted(made["centre"], "--leave", "north")
     end = parse_roster(roster.read_bytes()).final_heads["north"]
-    assert end.head.size == min(ends()) and end.next_era == 2
+    assert end.head.size == size and end.next_era == 2
     false, target = json.loads(roster.read_bytes()), tmp_path / "false.sig"
     false["final_heads"]["north"]["root"] = "ab" * 32
     (path := tmp_path / "false.json").write_text(json.dumps(false))
@@ -225,7 +215,7 @@ def test_an_agency_with_a_new_root_key_ends_and_goes_on_in_the_next_era(tmp_path
     """The root key was lost, and the other agencies vote for the new key."""
     made = founded(tmp_path, NAMES)
     running = [nodes.serve(agency) for agency in made.values()]
-    wait_for(lambda: all(log["size"] for log in running[0].status()["logs"]), "the openings")
+    at_rest(running)
     roster = drafted(made["centre"], public("sport", tmp_path, root="sport root 2"))
     value = parse_roster(roster.read_bytes())
     assert value.agencies["sport"] == key("sport root 2").public_key

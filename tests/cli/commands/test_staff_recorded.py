@@ -9,7 +9,7 @@ import pytest
 
 from cli.commands import registrar as registrar_commands
 from cli.terminal.options import now
-from tests.support.agencies import Nodes, wait_for
+from tests.support.agencies import Nodes
 from tests.support.operator_commands import accept, ask, founded, grant_by_command
 
 
@@ -19,11 +19,10 @@ def test_the_registrar_hears_which_schools_have_recorded(
 ) -> None:
     """A school with records in this term has recorded nothing in the next term."""
     district = founded(tmp_path)["district"]
-    node = nodes.serve(district)
+    nodes.serve(district)
     grant_by_command(district, "clerk")
     grant_by_command(district, "other", "--school", "school-2", "--kinds", "all")
     accept(district, district.enrol("anna"))
-    wait_for(lambda: node.status()["size"] >= 4, "the opening and three entries to be published")
     today = now().date()
 
     def states(since: datetime.date, like: datetime.date, file: str) -> dict[str, tuple[str, int, int]]:

@@ -36,12 +36,12 @@ from tests.support.agencies import (
     open_client,
     post,
     records_of,
-    wait_for,
 )
 from tests.support.attacks import covers
 from tests.support.damaged_bytes import truncated
 from tests.support.memory_ledger import DAY, HOUR, World, key, portfolio_of, record, seed
 from tests.support.procedures import send
+from tests.support.rest import at_rest
 from tests.support.staff_requests import LocalAgency, Person, dump
 from tests.support.work import steps_of
 
@@ -405,7 +405,8 @@ def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) 
     for pair in zip(*answers.values(), strict=True):
         [lost] = [answer for answer in pair if isinstance(answer, ProblemDocument)]
         assert lost.status == 409
-    wait_for(lambda: node.status()["size"] == 3 + 20, "publication")
+    at_rest(nodes)
+    assert node.status()["size"] == 3 + 20
 
 
 @pytest.mark.slow
@@ -499,7 +500,8 @@ def test_several_submissions_in_one_request_are_answered_one_by_one(tmp_path: Pa
         assert [answer.status for answer in answers] == [200, 200, 400, 200]
         places = [parse_proof(answer.body).index for answer in answers if answer.is_success]
         assert places == [1, 2, 2]
-        wait_for(lambda: node.status()["size"] == 3, "publishing")
+        at_rest(nodes)
+        assert node.status()["size"] == 3
         spoiled = [b"", format_batch([]), format_batch([enrolment] * 257), codec.encode([1, [7]])]
         for body in spoiled:
             assert client.run(send("POST", "/v1/batches", body)).status == 400

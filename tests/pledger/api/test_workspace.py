@@ -22,12 +22,13 @@ from pledger.protocol.messages import NoConnection, Procedure
 from pledger.workspace.colleagues.exchange import add_colleague, write_colleagues
 from pledger.workspace.sync import delivery
 from pledger.workspace.sync.session import Session
-from tests.support.agencies import Nodes, found_agencies, wait_for
+from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, grant, live_records
 from tests.support.family_slips import slips_of
 from tests.support.memory_folder import tmp_path
 from tests.support.programs import CLASS, FIRST_DAY, NOTICE, english_clerk, mark, program_of
 from tests.support.pupil_changes import at_work, join, leave
+from tests.support.rest import at_rest
 
 __all__ = ["tmp_path"]
 
@@ -335,7 +336,7 @@ def test_programs_exchange_entries_without_an_office(school: Workspace, clerk: C
 def test_wait_returns_a_certified_receipt_or_times_out(tmp_path: Path, nodes: Nodes) -> None:
     agencies = found_agencies(tmp_path / "agencies", ("district", "centre", "sport"))
     district, *witnesses = map(nodes.serve, agencies.values())
-    wait_for(lambda: district.status()["is_sequencing"])
+    at_rest([district, *witnesses])
     grant(agencies["district"], "clerk")
     school = program_of(clerk_of(agencies["district"], tmp_path / "clerk"))
     [record, _] = school.enrol(CLASS[0], notice=NOTICE).records

@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from pledger.protocol.invitation import parse_invitation
-from tests.support.agencies import Agency, Nodes, wait_for
+from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import clerk_of
 from tests.support.new_users import LAST_DAY, NewUser
 from tests.support.office_client import OfficeClient
+from tests.support.rest import at_rest
 from tests.support.staff_workspace import PASSPHRASE, UNIT
 
 
@@ -37,7 +38,7 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     registrar = NewUser(tmp_path / "registrar")
     invitation = registrar.init("--no-school")["invitation"]
     node = registrar.serve(nodes)
-    wait_for(lambda: node.status()["size"], "the opening")
+    at_rest(nodes)
     phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
     said = office.press("Make the key", invitation=invitation, unit=UNIT, **phrases)
     code = said.partition("read this check code out:")[2].split()[0]

@@ -14,6 +14,7 @@ from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, exchange, grant
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import answer_to, grant_by_command, write_secret
+from tests.support.rest import at_rest
 from tests.support.town import AWARD, NAMES, Town
 
 pytestmark = pytest.mark.slow
@@ -24,10 +25,10 @@ def town(tmp_path: Path, nodes: Nodes) -> Town:
     """Three agencies that know each other's cards, and two clerks of the district."""
     made = Town(tmp_path, found_agencies(tmp_path / "agencies", NAMES), nodes)
     made.start(*NAMES)
-    made.wait_sequencing()
+    at_rest(nodes)
     grant(made.district, "clerk", "colleague")
     made.clerk("clerk")
-    made.wait_certified()
+    at_rest(nodes)
     return made
 
 
@@ -43,7 +44,7 @@ def test_show_says_certified_once_outbox_wait_has_said_so(town: Town) -> None:
     clerk = clerk_in(town)
     clerk.enrol()
     entry = clerk.entries()[0].entry_id.hex()
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     assert clerk.ask("outbox", "wait", entry, "-o", town.folder / "waited.tlog-proof")["certified"]
     assert clerk.ask("show", entry)["receipt"]["certified"]
     assert words(clerk) == [True]
@@ -53,7 +54,7 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     clerk = clerk_in(town)
     clerk.enrol()
     assert words(clerk) == [False]
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     said = clerk.type("append", *AWARD, "--pupil", "7a-01", "--offline")
     assert said.stderr == "" and words(clerk) == [False, False]
     assert clerk.ask("outbox", "send")["certified"] == [clerk.entries()[0].entry_id.hex()]
@@ -68,7 +69,7 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert "not certified yet" in clerk.type("show", second["entry_id"]).stdout
     record, early, late = clerk.records()[-1].hash.hex(), town.folder / "early", town.folder / "late"
     assert not clerk.ask("prove", record, "--for-family", "-o", early)["certified"]
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     assert clerk.ask("outbox", "send")["certified"] == [second["entry_id"]]
     assert words(clerk) == [True, True]
     assert clerk.ask("outbox", "send")["certified"] == []
@@ -98,7 +99,7 @@ def check_proofs(town: Town, clerk: Clerk, early: Path, late: Path) -> None:
 def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     """No peer had the entry. A record that rests on it is refused with the command to type."""
     clerk, colleague = clerk_in(town), town.clerk("colleague")
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     with town.losing():
         clerk.enrol()
         exchange(clerk, colleague)
@@ -113,7 +114,7 @@ def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     assert shown["receipt"]["index"] == shown["earlier_receipts"][0]["index"] + 1
     assert "an earlier receipt, of another history" in clerk.type("show", first["entry_id"]).stdout
     assert town.times_recorded(clerk)["private"] == 2
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     assert clerk.type("outbox", "send").stderr == "" and words(clerk) == [True, True]
     assert town.times_recorded(clerk)["private"] == 2
 
@@ -123,7 +124,7 @@ def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_agai
     write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
     give = partial(grant_by_command, town.district)
     give("first")
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     with town.losing():
         give("second")
     told = give("third")
@@ -132,7 +133,7 @@ def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_agai
     first, second, third = outbox.entries()
     assert f"had lost entry {second.entry_id.hex()[:16]}" in told
     assert [entry.word for entry in (first, second, third)] == ["certified", "accepted", "accepted"]
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     assert "had lost" not in give("fourth")
     assert [entry.word for entry in outbox.entries()] == ["certified"] * 3 + ["accepted"]
     assert agency.outbox(key("district successor")).entries() == []  # whose keys open none of it
@@ -144,9 +145,9 @@ def test_an_entry_that_the_peers_hold_is_not_sent_again(town: Town) -> None:
     town.stop("district")
     town.back_up()
     town.start("district")
-    town.wait_sequencing()
+    at_rest(town.nodes)
     clerk.enrol()
-    town.wait_certified(NAMES)
+    at_rest(town.nodes)
     size = town.sizes("sport")[0]
     town.stop("district")
     town.restore()
