@@ -187,7 +187,7 @@ def renew_command(
     grants, and grants that ended more than 30 days ago. First revoke the keys of staff who have left.
     """
     from cli.terminal.agency_prompts import warn_of_ending_rights
-    from node.admin.grants import grant_keys, open_agency
+    from node.admin.grants import grant_keys, newest_authority, open_agency
     from node.admin.renewal import known_grants, plan_renewal, unread_keys
 
     today = now().date()
@@ -196,7 +196,7 @@ def renew_command(
     agency = open_agency(agency_dir, url)
     registrar, scopes = _unlock_with_scopes(agency, passphrase_file)
     with output.progress() as progress:
-        authority = authority_at(agency.target.url, agency.target, progress)
+        authority = newest_authority(agency, progress)
     grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
     if school and not grants:
         raise Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(school))
@@ -289,14 +289,16 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path, passphras
     School and role need the passphrase. Staff see them only for the rights in force at their school.
     """
     if agency_dir:
-        from node.admin.grants import open_agency
+        from node.admin.grants import newest_authority, open_agency
 
         agency = open_agency(agency_dir, url)
         target, find_roles = agency.target, partial(_roles_of_registrar, agency)
+        read_authority = partial(newest_authority, agency)
     else:
         target, find_roles = open_workspace(home).target(), partial(_roles_at_school, home)
+        read_authority = partial(authority_at, url or target.url, target)
     with output.progress() as progress:
-        authority = authority_at(url or target.url, target, progress)
+        authority = read_authority(progress)
     try:
         role_of = find_roles(passphrase_file) if authority.grants else _no_role
     except LedgerError as error:

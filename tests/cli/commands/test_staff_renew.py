@@ -16,7 +16,7 @@ from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import NOTICE, ROSTER, Clerk, at_work, clerk_of, grant
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.operator_commands import ask, say
+from tests.support.operator_commands import ask, founded, say
 from tests.support.registrars import Registrar
 
 pytestmark = pytest.mark.slow
@@ -75,6 +75,18 @@ def test_a_renewal_keeps_to_its_school_and_skips_revoked_keys(
     for listed in (registrar.staff("list"), teacher.ask("staff", "list")):
         [row] = [row for row in listed["staff"] if row["until"] == str(in_days(365))]
         assert (row["key"], row["school"], row["role"]) == (teacher.key, "school-1", "subject_teacher")
+
+
+def test_the_registrar_sees_and_renews_what_is_not_published_yet(tmp_path: Path, nodes: Nodes) -> None:
+    agency = founded(tmp_path, publish_interval_s=3600)["district"]
+    nodes.serve(agency)
+    here, teacher = ("--agency-dir", agency.directory), key("teacher").public_key.hex()
+    rights = ("--role", "clerk", "--kinds", "all", "--school", "school-1", "--title", "Oakfield")
+    ask("staff", "grant", teacher, *rights, "--from", in_days(0), "--until", in_days(20), *here)
+    assert [row["key"] for row in ask("staff", "list", *here)["staff"]] == [teacher]
+    renewed = ask("staff", "renew", "--until", in_days(40), "--yes", *here)["renewed"]
+    assert [row["key"] for row in renewed] == [teacher]
+    assert agency.status()["size"] == 1
 
 
 def test_a_grant_that_begins_when_the_last_one_ends_silences_the_office(
