@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.agencies import Nodes
 from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
@@ -25,6 +26,7 @@ def clerk(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> NewU
     user.init("--school", "school-7")
     user.serve(nodes)
     user.run("enrol", "p1", "Ada Byron", "--class", "10A", "--notice", "model", "--shown-on", "2026-09-01")
+    at_rest(nodes)
     return user
 
 
@@ -34,12 +36,13 @@ def advised(printed: str, start: str) -> list[str]:
     return shlex.split(line)
 
 
-def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser) -> None:
+def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser, nodes: Nodes) -> None:
     kept = clerk.say(*AWARD, "title=Chess Open", "--offline")
     assert "1 signed and kept in the outbox" in kept
     assert "1 waiting: pledger outbox send" in clerk.say("outbox", "list")
     sent = clerk.say(*advised(kept, "outbox send"))
     [(entry, index, record)] = re.findall(r"1 recorded: entry (\w+) at index (\d+), record (\w+)", sent)
+    at_rest(nodes)
     assert "nothing waits" in clerk.say("outbox", "send")
     shown = clerk.say("show", entry)
     assert f"valid: index {index} of" in shown and "title=Chess Open" in shown
@@ -60,7 +63,7 @@ def test_a_list_is_refused_whole_then_recorded_once_and_corrected(clerk: NewUser
     assert "1 recorded" in clerk.say("correct", record[:6], "value=4", answers=["y"])
 
 
-def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser) -> None:
+def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser, nodes: Nodes) -> None:
     tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(1)
     invitation = clerk.ask("invite")["invitation"]
     lost = clerk.ask("staff", "lost", "--since", tomorrow)
@@ -74,5 +77,6 @@ def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser) -> None:
     code = clerk.ask("join", invitation, "--school", "school-7")["check_code"]
     admitted = clerk.say("admit", code, "--role", "clerk", "--until", LAST_DAY, answers=["y"])
     assert f"{code} is admitted: clerk of school-7" in admitted
+    at_rest(nodes)
     keys = re.findall(r"\b[0-9a-f]{64}\b", clerk.say("staff", "list"))
     assert lost["key"] in keys and len(set(keys)) == 2

@@ -46,6 +46,7 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     registrar.serve(nodes)
     assert code in office.press("Do I have rights now?")
     registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
+    at_rest(nodes)
     assert "Begin with the list" in office.press("Do I have rights now?")
 
 
