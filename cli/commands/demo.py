@@ -43,7 +43,7 @@ from cli.terminal.prompts import open_session
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
 from ledger.records.slip import draw_digits
-from ledger.records.vocabulary import About
+from ledger.schema.vocabulary import About
 from node.admin.founding import end_of_school_year
 from pledger import Workspace
 from pledger.base import keyfile, system

@@ -16,7 +16,7 @@ from cli.terminal.options import ADDRESS, ISO_DATE, command, offline_option
 from cli.terminal.own_node import await_own_node
 from cli.terminal.prompts import confirmed_by_person, with_session
 from cli.terminal.results import answer_of
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from pledger.base.files import hash_file
 from pledger.drafts.cells import clean
 from pledger.errors import Usage

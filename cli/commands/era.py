@@ -43,8 +43,8 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted
 from ledger.days import hour_text
+from ledger.entry import Entry
 from ledger.governance.events import REASONS
-from ledger.records.entry import Entry
 from node.admin.cards import read_entry_file
 from node.admin.eras import (
     EraDecision,

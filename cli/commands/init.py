@@ -31,7 +31,7 @@ from cli.terminal.options import (
     passphrase_option,
 )
 from cli.terminal.prompts import take_passphrase, warn_of_cloud
-from ledger.records.record_types import RecordSchema, parse_record_schema
+from ledger.schema.record_types import RecordSchema, parse_record_schema
 from node.admin import setup
 from node.admin.agency import AgencyPlan, check_port
 from node.admin.founding import FIRST_ROLE, FirstClerk, end_of_school_year, found_ledger, open_first_workspace

@@ -48,12 +48,12 @@ from cli.terminal.prompts import (
 )
 from ledger.crypto import SigningKey
 from ledger.days import day_of
+from ledger.entry import RECORDS_PUBLIC_MAX
 from ledger.errors import LedgerError
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Grant
 from ledger.origin import Place
-from ledger.records.entry import RECORDS_PUBLIC_MAX
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
 from pledger.base.files import create_file
 from pledger.errors import Usage

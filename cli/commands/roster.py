@@ -42,7 +42,7 @@ from ledger.governance.roster import (
     check_usable,
 )
 from ledger.origin import Origin, is_era
-from ledger.records.record_types import Kind
+from ledger.schema.record_types import Kind
 from ledger.tlog.note import NOTE_BYTES_MAX
 from node.admin.admission import cast_votes, look_at_votes
 from node.admin.agency import read_public_files

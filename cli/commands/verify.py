@@ -32,12 +32,12 @@ from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
 from ledger.forks.evidence import is_evidence
+from ledger.proofs.award import open_award
+from ledger.proofs.inventory import FILE_BYTES_MAX, is_saved
+from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.records.credential import is_award
 from ledger.sentence import joined
-from ledger.verify.award import open_award
-from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
-from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.workers import verify_many

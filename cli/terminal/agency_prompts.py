@@ -13,8 +13,8 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
+from ledger.entry import Entry
 from ledger.governance.events import Card
-from ledger.records.entry import Entry
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase

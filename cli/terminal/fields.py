@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from cli.terminal import output
 from cli.terminal.advice import reason_text
-from ledger.records.record_types import Kind, RecordSchema, is_written_by_staff, school_year
+from ledger.schema.record_types import Kind, RecordSchema, is_written_by_staff, school_year
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import UNIT_FIELD, Draft
 from pledger.errors import ListRefused, Usage

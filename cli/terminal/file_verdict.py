@@ -13,9 +13,9 @@ from functools import partial
 from pathlib import Path
 
 from ledger import crypto
+from ledger.entry import Entry, public_hash, records_root
 from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.governance.roster import Roster, parse_roster
-from ledger.records.entry import Entry, public_hash, records_root
 from ledger.sentence import Sentence
 from pledger.base.keyfile import read_public_keys
 from pledger.errors import Usage

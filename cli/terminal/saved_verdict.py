@@ -7,8 +7,7 @@ from collections.abc import Mapping
 
 from cli.terminal import output
 from ledger.log.layout import Progress, Source
-from ledger.records.credential import is_award, parse_award
-from ledger.verify.inventory import (
+from ledger.proofs.inventory import (
     Conviction,
     LogNotes,
     SavedRecords,
@@ -16,6 +15,7 @@ from ledger.verify.inventory import (
     convictions,
     parse_saved,
 )
+from ledger.records.credential import is_award, parse_award
 from ledger.verify.rosters import read_checked_rosters
 from pledger.dossier.addresses import open_source
 from pledger.errors import Usage

@@ -24,12 +24,12 @@ from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeAlias
 
 from ledger import codec, crypto
+from ledger.entry import DOMAIN, parse_header, public_hash
 from ledger.errors import Malformed, VerificationError
 from ledger.governance.events import Card, parse_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import Leaf
 from ledger.origin import Origin, parse_origin
-from ledger.records.entry import DOMAIN, parse_header, public_hash
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.cosignature import cosigners
 from ledger.tlog.merkle import (

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from ledger.errors import Malformed
-from ledger.records.vocabulary import About
+from ledger.schema.vocabulary import About
 
 TITLE_CHARS_MAX = 120
 """Longest title or town. The full names of Russian schools have about a hundred characters."""

@@ -12,8 +12,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ledger import codec
+from ledger.entry import Entry, Header, entry_of, public_hash, records_root
 from ledger.errors import UNKNOWN_FORMAT, LaterLeaf, Malformed, Violation
-from ledger.records.entry import Entry, Header, entry_of, public_hash, records_root
 from ledger.rules import violation
 from ledger.tlog import merkle
 from ledger.tlog.tiles import ENTRY_BYTES_MAX

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ledger.records.record_types import is_achievement
+from ledger.schema.record_types import is_achievement
 
 LANGUAGES = ("en", "ru")
 

@@ -7,7 +7,7 @@ which records they cover. There are two sorts of proofs:
   signatures to a slip that the keeper holds, or that two members of staff signed.
 - A record of the wrong child: the confirmation of a second member of staff. The keeper holds the withdrawal.
 
-A key belongs to staff if a registrar or the root key has signed its grant (``ledger.log.proven_grants``).
+A key belongs to staff if a registrar or the root key has signed its grant (``ledger.records.proven_grants``).
 
 The node could leave a slip out, so the keeper says which slips exist (`Knowledge`). The node could also
 conceal that a slip was opened, so a slip that nobody seems to have opened never expires here. No proof shows
@@ -30,7 +30,6 @@ from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.paper import CONFIRM, STAFF_ACTIONS, request_fault
 from ledger.records.portfolio import Portfolio, add_all, portfolio_records
 from ledger.records.record import Record, parse_record
-from ledger.records.record_types import RecordSchema, check_fields, is_misfiled, is_withdrawal
 from ledger.records.requests import (
     KEY_KIND,
     MS_PER_DAY,
@@ -42,7 +41,8 @@ from ledger.records.requests import (
     second_of,
 )
 from ledger.records.rights import destroyed_on, has_full_rights, is_in_force, may_confirm
-from ledger.records.vocabulary import Scope
+from ledger.schema.record_types import RecordSchema, check_fields, is_misfiled, is_withdrawal
+from ledger.schema.vocabulary import Scope
 
 DAYS_HIDDEN = 30
 """Days for which a keeper hides a copy before it destroys the copy. In this time a family can notice that

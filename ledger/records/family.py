@@ -26,7 +26,6 @@ from typing import Any, NamedTuple
 from ledger.crypto import KEY_BYTES, check_signature
 from ledger.errors import LedgerError
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema, check_fields, is_achievement, usual_mark
 from ledger.records.requests import (
     KEY_KIND,
     PAPER,
@@ -37,7 +36,8 @@ from ledger.records.requests import (
     slip_of,
 )
 from ledger.records.rights import last_day_of, may_ask, may_take_back
-from ledger.records.schema import is_good
+from ledger.schema.fields import is_good
+from ledger.schema.record_types import RecordSchema, check_fields, is_achievement, usual_mark
 from ledger.sentence import Sentence
 
 OPEN_DOMAIN = b"pledger/open/v1\x00"

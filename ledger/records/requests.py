@@ -18,11 +18,11 @@ from typing import Any
 from ledger import codec
 from ledger.crypto import KEY_BYTES, check_signature
 from ledger.days import day_of
+from ledger.entry import check_signature_length
 from ledger.errors import UNKNOWN_FORMAT, Malformed
 from ledger.origin import check_name
-from ledger.records.entry import check_signature_length
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, is_withdrawal
+from ledger.schema.record_types import RecordSchema, applied_kind, is_misfiled, is_withdrawal
 
 VERSION = 1
 DOMAIN = b"pledger/request/v1\x00"

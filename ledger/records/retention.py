@@ -15,7 +15,7 @@ from itertools import pairwise, product
 
 from ledger.days import day_number, day_of
 from ledger.records.record import Record
-from ledger.records.record_types import Kind, RecordSchema, applied_kind, kept_until
+from ledger.schema.record_types import Kind, RecordSchema, applied_kind, kept_until
 
 NOTICE_DAYS = 30
 """Days between the first sight of a shorter retention and its effect: enough for a family to save its

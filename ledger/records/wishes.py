@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
-from ledger.records.record_types import is_withdrawal
 from ledger.records.rights import destroyed_on, is_in_force
+from ledger.schema.record_types import is_withdrawal
 
 
 def open_objections(portfolio: Portfolio) -> dict[bytes, Record]:

@@ -19,11 +19,11 @@ from hashlib import sha256
 from typing import TypeAlias
 
 from ledger.crypto import verify_many
+from ledger.entry import DOMAIN, Header, parse_header
 from ledger.errors import Malformed
 from ledger.governance.authorization import Author, judge_author
 from ledger.log.leaf import HOUR_MAX
 from ledger.log.state import ChainState, key_role_violations
-from ledger.records.entry import DOMAIN, Header, parse_header
 from ledger.tlog.merkle import HASH_BYTES
 from ledger.tlog.tiles import Tile, bundles_of, decode_bundle
 

@@ -17,7 +17,7 @@ from ledger.governance.names import check_title
 from ledger.governance.roster import check_url
 from ledger.json_reader import parse_json
 from ledger.origin import check_name
-from ledger.records.vocabulary import plain_digits
+from ledger.schema.vocabulary import plain_digits
 from node.admin.keys import make_keys, same_passphrase_error
 from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks

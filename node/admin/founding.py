@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from node.admin import setup
 from node.admin.agency import AgencyPlan
 from node.admin.grants import grant_key, open_agency

@@ -15,7 +15,7 @@ from ledger.days import day_number
 from ledger.errors import Conflict, VerificationError
 from ledger.governance.roster import Roster, members_of
 from ledger.log.layout import RosterPath, read_file
-from ledger.records.vocabulary import shape_of
+from ledger.schema.vocabulary import shape_of
 from node.admin import setup
 from node.admin.agency import PUBLIC_FILE, AgencyPlan, read_public_files
 from node.admin.keys import RootKey

@@ -24,8 +24,8 @@ from ledger.governance.roster import (
 )
 from ledger.json_reader import parse_json
 from ledger.origin import Head, Origin
-from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.records.retention import shortenings
+from ledger.schema.record_types import COUNTRIES, default_schema_json
 from node.admin.agency import PublicFile
 from node.directory.rosters import ROSTER_DIRECTORY
 from pledger.base.files import read_file

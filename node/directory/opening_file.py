@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from ledger.entry import Entry
 from ledger.errors import Malformed, StoreError
 from ledger.governance.events import Card, parse_governance
 from ledger.origin import Origin, parse_origin
-from ledger.records.entry import Entry
 from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, replace_file
 from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 

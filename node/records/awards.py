@@ -24,7 +24,7 @@ from ledger.records.access import Anybody
 from ledger.records.award_texts import award_texts
 from ledger.records.credential import LIST_PLACES, LIST_SIZE, Document
 from ledger.records.record import Record
-from ledger.records.record_types import applied_kind, kept_until
+from ledger.schema.record_types import applied_kind, kept_until
 from node.records.inventories import Inventories
 from node.records.read import RecordAccess
 from node.store.database import Schema

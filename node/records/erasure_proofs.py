@@ -19,7 +19,7 @@ from ledger.records.erasure import ErasureProof, staff_requests
 from ledger.records.record import PSEUDONYM_BYTES, Record
 from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_envelope
 from ledger.records.rights import is_in_force, is_kept_by, may_hold
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from node.records.read import RecordAccess
 from pledger.protocol.signed_request import PROOFS_ASKED_MAX, SignedRequest
 

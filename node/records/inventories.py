@@ -1,6 +1,6 @@
 """Signs inventories of a child's records for the family, with a proof for each record.
 
-A node that hides a record thus leaves evidence. ``ledger.verify.inventory`` says which inventories convict a
+A node that hides a record thus leaves evidence. ``ledger.proofs.inventory`` says which inventories convict a
 node. An honest node must never be convicted. Therefore the node signs no inventory in these cases:
 
 - The log has not grown since the start of the node. An earlier run, or another copy of this database, may
@@ -22,11 +22,11 @@ from operator import itemgetter
 from typing import Any
 
 from ledger.crypto import Signer
-from ledger.records.entry import PrivateBodies
+from ledger.entry import PrivateBodies
+from ledger.proofs.inventory import sign_inventory
+from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record
 from ledger.tlog.proof import parse_proof
-from ledger.verify.inventory import sign_inventory
-from ledger.verify.record_proof import make_record_proof
 from node.records.read import RecordAccess
 from node.turns import Steps, listed
 from pledger.protocol.signed_request import SignedRequest

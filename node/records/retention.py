@@ -18,8 +18,8 @@ from hashlib import sha256
 from ledger import codec
 from ledger.days import day_number, day_of
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema, kept_until
 from ledger.records.retention import SeenSchema, last_day, schemas_in_force
+from ledger.schema.record_types import RecordSchema, kept_until
 from node.records.read import RecordAccess
 
 AT_ONCE_MAX = 10_000

@@ -29,7 +29,7 @@ from ledger.records.portfolio import Portfolio, consent_fault, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import slip_ended_on
 from ledger.records.slip import share_mark
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from node.own_log.admission import SHARE_ALIAS
 from node.records.read import ACCESS, RecordAccess
 from pledger.protocol.signed_request import Query, SignedRequest

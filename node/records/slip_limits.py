@@ -19,8 +19,8 @@ from typing import Literal
 
 from ledger.records.family import ACTS
 from ledger.records.record import Record
-from ledger.records.record_types import is_withdrawal
 from ledger.records.requests import KEY_KIND, PortfolioRecords, envelope_of
+from ledger.schema.record_types import is_withdrawal
 
 LIVE_MAX = 64
 """A family that has each of eleven school years erased separately has room for fifty shares."""

@@ -12,9 +12,9 @@ from typing import Any
 from ledger.governance.authorization import Author
 from ledger.records.access import Reader
 from ledger.records.record import PSEUDONYM_BYTES, Record
-from ledger.records.record_types import is_withdrawal, is_written_by_staff
 from ledger.records.rights import is_kept_by, is_person
-from ledger.records.vocabulary import PURPOSES
+from ledger.schema.record_types import is_withdrawal, is_written_by_staff
+from ledger.schema.vocabulary import PURPOSES
 from node.records.read import ACCESS, RecordAccess
 from pledger.protocol.signed_request import SignedRequest
 

@@ -16,10 +16,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 
+from ledger.entry import RECORDS_MAX
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState
 from ledger.origin import Place
-from ledger.records.entry import RECORDS_MAX
 from node.store.database import Database, batches
 from node.store.datakeys import SLOT_BITS
 from node.store.log_state import StoredLogs

@@ -28,8 +28,8 @@ from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema
-from ledger.records.vocabulary import Scope
+from ledger.schema.record_types import RecordSchema
+from ledger.schema.vocabulary import Scope
 from node.store.log_state import BranchPrefix, StoredLogs
 from node.store.logs import MAIN, LogStore
 

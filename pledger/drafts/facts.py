@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from ledger.records.record_types import Kind, RecordSchema, is_written_by_staff
+from ledger.schema.record_types import Kind, RecordSchema, is_written_by_staff
 from ledger.sentence import Sentence
 from pledger.drafts.rows import (
     LOCAL_ID,

@@ -13,7 +13,7 @@ from datetime import timedelta
 from functools import cache
 from itertools import pairwise
 
-from ledger.records.record_types import ACHIEVEMENTS, school_year
+from ledger.schema.record_types import ACHIEVEMENTS, school_year
 from ledger.sentence import Sentence
 from pledger.drafts.names import loose
 from pledger.i18n import LANGUAGES, in_language

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple, TypeAlias
 
-from ledger.records.record_types import Kind
+from ledger.schema.record_types import Kind
 from pledger.imports.words import NO_MARK, plain
 
 RUSSIAN = "ru5"

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from functools import lru_cache
 
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.drafts.names import loose
 from pledger.imports import words

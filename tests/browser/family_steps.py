@@ -5,8 +5,8 @@ from __future__ import annotations
 import datetime
 from collections.abc import Mapping
 
-from ledger.records.record_types import school_year
 from ledger.records.slip import slip_key
+from ledger.schema.record_types import school_year
 from tests.browser.chromium import Browser
 from tests.support.agencies import Agency, records_of
 from tests.support.memory_ledger import record

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal.options import now
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.i18n import Language, in_language
 from pledger.spoken import texts

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from ledger.proofs.inventory import parse_saved
 from ledger.records.slip import share_of
-from ledger.verify.inventory import parse_saved
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.sync.node_recovery import ask_losses, say_resent

@@ -9,7 +9,7 @@ import axe_core_python
 import pytest
 
 from cli.terminal.options import now
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from tests.browser.chromium import Browser
 from tests.browser.office_window import Sit, every_page, start_office
 from tests.support.agencies import DEADLINE_S, Nodes, found_agencies

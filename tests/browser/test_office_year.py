@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal.options import now
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from tests.browser.office_window import Sit
 from tests.browser.printouts import printed
 from tests.support.agencies import Nodes

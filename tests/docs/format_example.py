@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger.crypto import SigningKey, sealing_public_key
+from ledger.entry import Entry, PrivateBodies, public_hash, sign_private, sign_public
 from ledger.forks.evidence import prove_notes
 from ledger.governance.events import (
     Adopt,
@@ -28,17 +29,16 @@ from ledger.governance.quorum import format_card_entries
 from ledger.governance.roster import Roster, format_roster, parse_roster, signing_text
 from ledger.log.leaf import Leaf, make_leaf
 from ledger.origin import Head, recovery_key_name, root_key_name, witness_key_name
-from ledger.records.entry import Entry, PrivateBodies, public_hash, sign_private, sign_public
+from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.records.rights import mark_of
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, node_hash, prove_inclusion_in, root_of
 from ledger.tlog.proof import TlogProof, format_proof
 from ledger.tlog.tiles import encode_bundle
-from ledger.verify.record_proof import make_record_proof
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "FORMAT.md"
 BEGIN, END = "<!-- example: begin -->", "<!-- example: end -->"

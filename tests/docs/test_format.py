@@ -9,8 +9,8 @@ import re
 import pytest
 
 import ledger
-from ledger.records.vocabulary import LATIN, RUSSIAN
 from ledger.rules import RULES
+from ledger.schema.vocabulary import LATIN, RUSSIAN
 from tests.docs import format_example
 
 FORMAT = format_example.DOCUMENT.read_text(encoding="utf-8")

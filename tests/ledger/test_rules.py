@@ -13,10 +13,10 @@ from tests.support.source_texts import ROOT
 
 ATTACKED_ELSEWHERE = {
     "zip.layout": "a ZIP's members and layout: tests of pledger.dossier.archive and sources",
-    "record.form": "records as they are submitted or presented: the node's door, ledger.verify.record_proof",
+    "record.form": "records as they are submitted or presented: the node's door, ledger.proofs.record_proof",
     "record.root": "records against the signed root: the node's door",
     "scope.opening": "a scope against its commitment: the node's door",
-    "record.proof": "a record shown alone: ledger.verify.record_proof",
+    "record.proof": "a record shown alone: ledger.proofs.record_proof",
 }
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from ledger.records import record_types
+from ledger.schema import record_types
 from node.store import datakeys, logs
 from pledger.workspace.store import database
 

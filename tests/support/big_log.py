@@ -13,9 +13,9 @@ import time
 from pathlib import Path
 
 from ledger import codec
+from ledger.entry import DOMAIN, Entry, parse_header
 from ledger.errors import Malformed
 from ledger.log.leaf import make_leaf
-from ledger.records.entry import DOMAIN, Entry, parse_header
 from ledger.verify.ledger import verify
 from tests.support.memory_ledger import DAY, HOUR, Log, World, seed
 

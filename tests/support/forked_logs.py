@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from ledger.crypto import Signer, verify_many
+from ledger.entry import Entry, sign_public
 from ledger.forks.branches import Branches
 from ledger.forks.repair import (
     BranchFacts,
@@ -22,7 +23,6 @@ from ledger.governance.events import Adopt, Card, Reconcile, Revoke
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState, extend, head_of, open_era, reconcile_of
 from ledger.origin import Head
-from ledger.records.entry import Entry, sign_public
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_at
 from tests.support.memory_ledger import HOUR, Log, World, record
 from tests.support.merkle_trees import MemoryTree

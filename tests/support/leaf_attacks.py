@@ -8,11 +8,11 @@ from typing import Any
 
 from ledger import codec
 from ledger.crypto import is_signature
+from ledger.entry import Entry
 from ledger.governance.authorization import GRANTS_OF_KEY_MAX
 from ledger.governance.events import Erasure, Revoke, format_governance
 from ledger.log.leaf import HOUR_MAX
 from ledger.origin import Head, Place
-from ledger.records.entry import Entry
 from ledger.tlog.merkle import EMPTY_ROOT
 from tests.support.attacks import Attack, collector
 from tests.support.edwards_curve import second_signature

@@ -15,8 +15,8 @@ from tempfile import TemporaryFile
 
 from nacl import bindings
 
+from ledger.entry import DOMAIN
 from ledger.log.leaf import parse_leaf
-from ledger.records.entry import DOMAIN
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import CompactRange, leaf_hash

@@ -14,8 +14,8 @@ from pathlib import Path
 
 from ledger import codec
 from ledger.crypto import SigningKey
+from ledger.entry import DOMAIN
 from ledger.log.state import extend
-from ledger.records.entry import DOMAIN
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, range_at
 from node.api import routes

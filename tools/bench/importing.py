@@ -25,7 +25,7 @@ from typing import Any
 from cli.commands.import_list import import_command
 from cli.main import GC_THRESHOLDS
 from cli.terminal import import_dialog, output
-from ledger.records.entry import RECORDS_MAX
+from ledger.entry import RECORDS_MAX
 from ledger.records.record import Basis, Record, make_record
 from node.own_log.admission import Admission
 from pledger.workspace.importing import preview as file_import

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger.records.record import Basis, Record, make_record
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from node.records.retention import Retention
 from pledger.drafts.curricula import curricula
 from pledger.workspace.model.pupil import Pupil

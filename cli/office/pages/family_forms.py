@@ -17,8 +17,8 @@ from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_
 from cli.office.web.render import day
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
-from ledger.records.record_types import school_year
 from ledger.records.requests import PAPER
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import say, translated

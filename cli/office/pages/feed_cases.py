@@ -10,7 +10,7 @@ from cli.office.parts.fields import line_about, line_of_fields
 from cli.office.web.answers import Answer, GoTo, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
-from ledger.records.record_types import check_fields
+from ledger.schema.record_types import check_fields
 from ledger.sentence import Sentence, unpack
 from pledger.errors import Usage
 from pledger.i18n import say

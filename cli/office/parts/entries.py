@@ -9,8 +9,8 @@ from cli.office.web.answers import in_address
 from cli.office.web.render import term_name
 from cli.terminal.advice import advice_for_code
 from ledger.records.record import Record
-from ledger.records.record_types import is_withdrawal
 from ledger.records.requests import KEY_KIND
+from ledger.schema.record_types import is_withdrawal
 from pledger.i18n import say, say_label, translated, translated_under
 from pledger.protocol.messages import ReportedViolation
 from pledger.spoken import spoken

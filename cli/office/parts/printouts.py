@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.workspace.families.forms import EnteredRequest
 from pledger.workspace.families.slips import Slip

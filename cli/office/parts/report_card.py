@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from cli.office.parts.fields import line_about
 from cli.office.web.state import Office
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import DUE, given_mark, is_term_mark, stay_on
 from pledger.workspace.model.pupil import Pupil

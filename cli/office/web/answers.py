@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeAlias
 
-from ledger.records.vocabulary import plain_digits
+from ledger.schema.vocabulary import plain_digits
 from pledger.errors import CellProblem, Usage
 from pledger.workspace.model.pupil import Pupil
 

@@ -11,10 +11,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema
 from ledger.records.requests import KEY_KIND
 from ledger.records.rights import is_readable, may_read_all, own_versions
-from ledger.records.vocabulary import Scope
+from ledger.schema.record_types import RecordSchema
+from ledger.schema.vocabulary import Scope
 from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.colleagues.file import ColleagueFile, PupilsUse
 from pledger.workspace.model.pupil import Movement, Pupil

@@ -17,7 +17,6 @@ from urllib.parse import urlsplit
 
 from ledger.days import day_number
 from ledger.records.record import Record
-from ledger.records.record_types import school_year
 from ledger.records.requests import KEY_KIND, number_of, slip_id, slip_number
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import (
@@ -30,6 +29,7 @@ from ledger.records.slip import (
     seal_name,
     slip_key,
 )
+from ledger.schema.record_types import school_year
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff

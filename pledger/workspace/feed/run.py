@@ -22,7 +22,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ledger.records.record import Record
-from ledger.records.vocabulary import FEED
+from ledger.schema.vocabulary import FEED
 from ledger.sentence import pack
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, UnreadableSource, Usage

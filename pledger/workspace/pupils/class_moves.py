@@ -7,7 +7,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from pledger.drafts.rows import Draft, WriterContext, make_records
 from pledger.errors import CellProblem, ListRefused, Usage
 from pledger.i18n import say

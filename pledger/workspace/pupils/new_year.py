@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from typing import NamedTuple
 
-from ledger.records.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, loose
 from pledger.drafts.rows import LOCAL_ID, Row

@@ -17,9 +17,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
 
-from ledger.records.entry import RECORDS_MAX
+from ledger.entry import RECORDS_MAX
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.rows import UNIT_FIELD, Draft, LazyRecords
 from pledger.errors import CellProblem, ExistingRecord, ListRefused, Undone

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ledger.records.line import line_key, line_problem
+from ledger.schema.line import line_key, line_problem
 from pledger.drafts.cells import clean
 from pledger.drafts.wording import NameFinder, review_line
 from pledger.errors import Usage

@@ -29,10 +29,10 @@ from pathlib import Path
 from typing import Annotated, Literal, TypeAlias
 
 from ledger.codec import Hash, ListForm, Natural, bounded
+from ledger.entry import RECORDS_MAX, Entry, PrivateBodies, check_signature_length, parse_header
 from ledger.errors import Conflict, Malformed
-from ledger.records.entry import RECORDS_MAX, Entry, PrivateBodies, check_signature_length, parse_header
 from ledger.records.record import Record, parse_record
-from ledger.records.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence, pack, unpack
 from ledger.tlog.proof import parse_proof
 from pledger.errors import DamagedWorkspace, Usage

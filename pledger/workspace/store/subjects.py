@@ -16,8 +16,8 @@ from functools import cache, lru_cache
 from typing import Any, Literal, TypeAlias
 
 from ledger.codec import Natural
-from ledger.records.line import line_key, line_problem
-from ledger.records.record_types import OWN_SCALE
+from ledger.schema.line import line_key, line_problem
+from ledger.schema.record_types import OWN_SCALE
 from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula
 from pledger.drafts.values import listed_mark

@@ -10,7 +10,7 @@ import hashlib
 
 from ledger.records.portfolio import record_identity
 from ledger.records.record import SALT_BYTES, Record
-from ledger.records.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema
 
 PREFIX_DIGITS = 6
 """Hex digits of a record hash that its tag covers: the smallest number that a user may type."""

@@ -23,12 +23,12 @@ from dataclasses import dataclass, replace
 
 from ledger.days import day_of
 from ledger.log.leaf import parse_leaf
-from ledger.log.proven_grants import proven_rights
 from ledger.records.erasure import DAYS_HIDDEN, Copy, ErasureProof, Knowledge, proven_records
+from ledger.records.proven_grants import proven_rights
 from ledger.records.record import Record
-from ledger.records.record_types import RecordSchema, applied_kind
 from ledger.records.requests import KEY_KIND, MS_PER_DAY
 from ledger.records.retention import SeenSchema, last_day
+from ledger.schema.record_types import RecordSchema, applied_kind
 from ledger.tlog.proof import parse_proof
 from pledger.errors import Usage
 from pledger.protocol.signed_request import PROOFS_ASKED_MAX

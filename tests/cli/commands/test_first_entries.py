@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal import own_node
-from ledger.records.record_types import COUNTRIES, default_schema_json, parse_record_schema
+from ledger.schema.record_types import COUNTRIES, default_schema_json, parse_record_schema
 from pledger.protocol.invitation import parse_invitation
 from pledger.protocol.organisation import Organisation
 from pledger.spoken import spoken

@@ -10,7 +10,7 @@ import pytest
 
 from ledger.errors import VerificationError
 from ledger.governance.roster import parse_roster
-from ledger.records.record_types import default_schema_json
+from ledger.schema.record_types import default_schema_json
 from ledger.verify.ledger import verify
 from node.admin.keys import make_recovery_key
 from node.directory.config import load_config

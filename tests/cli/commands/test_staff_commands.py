@@ -16,8 +16,8 @@ from cli.commands import join
 from cli.main import pledger
 from cli.terminal import output
 from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.proofs.record_proof import check_record_proof, parse_record_proof
 from ledger.records.credential import parse_award
-from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
 from pledger.workspace.store.folder import (

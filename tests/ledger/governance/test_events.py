@@ -28,7 +28,7 @@ from ledger.governance.events import (
     scope_commitment,
 )
 from ledger.origin import Head, Place
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.memory_ledger import seed
 from tests.support.plain_formats import pack, sha

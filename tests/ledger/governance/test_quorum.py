@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
+from ledger.entry import Entry
 from ledger.governance import quorum
 from ledger.origin import Place
-from ledger.records.entry import Entry
 from ledger.tlog.note import Note, parse_note
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report

@@ -6,7 +6,7 @@ import pytest
 
 from ledger.crypto import verify_many
 from ledger.governance.events import CARDS_MAX
-from ledger.verify.proof import verify_proof
+from ledger.proofs.proof import verify_proof
 from tests.support import hostile_trees
 from tests.support.attacks import covers
 from tests.support.both_verifiers import agreed

@@ -11,7 +11,7 @@ from ledger.days import day_number
 from ledger.governance.authorization import Authority, Span, apply
 from ledger.governance.events import Grant, Revoke
 from ledger.origin import Origin, Place
-from ledger.records.vocabulary import About, Scope
+from ledger.schema.vocabulary import About, Scope
 from node.admin.grants import StaffGrant
 from node.admin.renewal import ending_warnings, known_grants, plan_renewal, unread_keys
 

@@ -11,11 +11,11 @@ import pytest
 
 from ledger import codec
 from ledger.crypto import SigningKey
+from ledger.entry import Entry, sign_public
 from ledger.forks import repair as repair_rules
 from ledger.forks.evidence import parse_evidence, prove_notes
 from ledger.governance.events import Card, Governance, Reconcile, format_governance, parse_governance
 from ledger.origin import Head
-from ledger.records.entry import Entry, sign_public
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, root_of
 from node.directory.opening_file import load_opening, save_era_opening, save_opening

@@ -12,9 +12,9 @@ from msgspec import structs
 
 from ledger import codec
 from ledger.errors import Malformed
-from ledger.log.proven_grants import proven_rights
 from ledger.records.erasure import Copy, ErasureProof, Knowledge, proven_records, slip_event
 from ledger.records.portfolio import portfolio_records
+from ledger.records.proven_grants import proven_rights
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import KEY_KIND, PAPER, envelope_of, slip_of
 from pledger.protocol.signed_request import ask_erasure_proofs

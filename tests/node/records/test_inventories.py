@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 
 from cli.terminal.saved_verdict import judge_saved
 from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.proofs.inventory import Conviction, LogNotes, SavedRecords, hidden_records, parse_saved
+from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
-from ledger.verify.inventory import Conviction, LogNotes, SavedRecords, hidden_records, parse_saved
-from ledger.verify.record_proof import make_record_proof
 from node.records.retention import Retention
 from node.store.records import BodyStore
 from pledger.errors import Usage

@@ -10,8 +10,8 @@ import pytest
 from ledger import codec, crypto
 from ledger.days import day_of
 from ledger.origin import Place
-from ledger.records.record_types import school_year
 from ledger.records.slip import SEALED_BYTES, name_hash, name_secret
+from ledger.schema.record_types import school_year
 from node.records.links import DAYS_MAX, LINKS_MAX
 from tests.support.agencies import mark
 from tests.support.links import NAME, OF_FAMILY, LinkReader, show, terms

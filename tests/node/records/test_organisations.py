@@ -8,7 +8,7 @@ from typing import Any
 from ledger.governance.events import format_governance
 from ledger.origin import Place
 from ledger.records.record import Record
-from ledger.records.vocabulary import About
+from ledger.schema.vocabulary import About
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import ask_organisations
 from pledger.protocol.submission import Submission

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
+from ledger.entry import DOMAIN as ENTRY_DOMAIN
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.records.entry import DOMAIN as ENTRY_DOMAIN
 from ledger.records.record import blank
 from pledger.protocol.signed_request import (
     AGE_MS_MAX,

@@ -14,7 +14,7 @@ import pytest
 from cli.office.run import ROUTES
 from cli.office.web.render import FOLDER, term_name, without_commands, word
 from cli.terminal.options import now
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger import i18n
 from pledger.spoken import value_text

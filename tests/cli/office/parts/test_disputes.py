@@ -11,7 +11,7 @@ import pytest
 
 from cli.office.pages.pupils import NOTHING
 from cli.office.web.answers import GoTo
-from ledger.records.record_types import school_year
+from ledger.schema.record_types import school_year
 from pledger.protocol.messages import ProblemAnswer
 from tests.support.clerks import AWARD_FIELDS, RESULTS, Clerk
 from tests.support.family_slips import HeldSlip, slips_of

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from cli.terminal.news import news_text
+from ledger.entry import RECORDS_MAX
 from ledger.errors import Conflict, LedgerError, StoreError, VerificationError
-from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
 from pledger.errors import DamagedWorkspace, Usage
 from pledger.protocol.messages import ProblemDocument, Response, Unreachable

@@ -6,7 +6,7 @@ import pytest
 
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.origin import Place
-from ledger.records.vocabulary import Scope
+from ledger.schema.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
 from node.admin.grants import scope_for
 from pledger.errors import Usage

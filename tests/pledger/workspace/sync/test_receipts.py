@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from ledger import codec
+from ledger.entry import Entry
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.governance.quorum import format_card_entries
 from ledger.log.leaf import parse_leaf
-from ledger.records.entry import Entry
 from ledger.records.record import Record
 from ledger.tlog import merkle
 from ledger.tlog.note import verifier_of

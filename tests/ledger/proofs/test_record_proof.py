@@ -1,4 +1,4 @@
-"""Tests of `ledger.verify.record_proof`: what a record proof shows, and forged proofs."""
+"""Tests of `ledger.proofs.record_proof`: what a record proof shows, and forged proofs."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
+from ledger.entry import PrivateBodies
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.leaf import make_leaf, parse_leaf
-from ledger.records.entry import PrivateBodies
+from ledger.proofs.record_proof import RecordProof, check_record_proof, make_record_proof, parse_record_proof
 from ledger.tlog import merkle
 from ledger.tlog.note import NoteVerifier, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof
-from ledger.verify.record_proof import RecordProof, check_record_proof, make_record_proof, parse_record_proof
 from tests.support.damaged_bytes import spoiled
 from tests.support.memory_ledger import HOUR, Log, World, record, seed
 from tests.support.staff_workspace import AGENCY, receipt

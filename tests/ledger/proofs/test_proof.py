@@ -1,4 +1,4 @@
-"""Tests of `ledger.verify.proof`: the verdict on a single receipt or record proof."""
+"""Tests of `ledger.proofs.proof`: the verdict on a single receipt or record proof."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from cli.commands.verify import _verify_proof
 from cli.main import pledger
 from ledger import codec
 from ledger.crypto import verify_many
+from ledger.entry import PrivateBodies
 from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
-from ledger.records.entry import PrivateBodies
+from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
+from ledger.proofs.record_proof import make_record_proof
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.proof import format_proof, parse_proof
-from ledger.verify.proof import is_proof, verify_proof, verify_with_key
-from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
 from tests.support import forked_logs

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 
 from ledger.errors import VerificationError
 from ledger.governance.roster import Roster
+from ledger.proofs.record_proof import parse_record_proof
 from ledger.records.award_texts import LANGUAGES, award_texts
 from ledger.records.credential import SignedAward, is_award, parse_award
-from ledger.verify.record_proof import parse_record_proof
 
 
 def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:

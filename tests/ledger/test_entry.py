@@ -1,4 +1,4 @@
-"""Tests of `ledger.records.entry`: the form of a header, its id, its signature and its root."""
+"""Tests of `ledger.entry`: the form of a header, its id, its signature and its root."""
 
 from __future__ import annotations
 
@@ -10,11 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from nacl.signing import SigningKey as PlainKey
 
-from ledger import codec
+from ledger import codec, entry
 from ledger.crypto import is_signature
-from ledger.errors import Malformed
-from ledger.records import entry
-from ledger.records.entry import (
+from ledger.entry import (
     Header,
     PrivateBodies,
     padded_count,
@@ -23,6 +21,7 @@ from ledger.records.entry import (
     sign_private,
     sign_public,
 )
+from ledger.errors import Malformed
 from ledger.records.record import padding_hashes
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.entry_headers import FIELDS, SIGNER
