@@ -22,9 +22,9 @@ from operator import itemgetter
 from typing import Any
 
 from ledger.crypto import Signer
-from ledger.entry import PrivateBodies
 from ledger.proofs.inventory import sign_inventory
 from ledger.proofs.record_proof import make_record_proof
+from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
 from ledger.tlog.proof import parse_proof
 from node.records.read import RecordAccess

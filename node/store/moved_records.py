@@ -6,11 +6,11 @@ in the order of the eras. A record is
 
 - in the log, and was never moved: the node judged the record when it accepted the entry, so the record
   counts;
-- moved, by an opening, or from a late branch and added to the log since: `ledger.forks.repair` judges
+- moved, by an opening, or from a late branch and added to the log since: `ledger.records.moved` judges
   the record;
 - rejected, or on a branch that no opening closed: only records that tell the agency to stop something count.
 
-`ledger.forks.repair` has the rules. Places never change, so the results of searches are cached.
+`ledger.records.moved` has the rules. Places never change, so the results of searches are cached.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from hashlib import sha256
 from itertools import groupby
 
 from ledger import codec
-from ledger.forks.repair import FirstPlace, add_moved, add_rejected, judge_moved
 from ledger.governance.authorization import Author, judge_author, judge_moved_author
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
+from ledger.records.moved import FirstPlace, add_moved, add_rejected, judge_moved
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
 from ledger.records.record import Record
 from ledger.schema.record_types import RecordSchema

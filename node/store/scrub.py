@@ -24,9 +24,10 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from ledger import crypto
-from ledger.entry import RECORDS_MAX, PrivateBodies, records_root
+from ledger.entry import RECORDS_MAX, records_root
 from ledger.errors import LedgerError, Malformed, StoreError
 from ledger.log.leaf import parse_leaf
+from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import parse_record
 from ledger.sentence import Sentence
 from ledger.tlog import merkle

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger.crypto import SigningKey, sealing_public_key
-from ledger.entry import Entry, PrivateBodies, public_hash, sign_private, sign_public
+from ledger.entry import Entry, public_hash, sign_public
 from ledger.forks.evidence import prove_notes
 from ledger.governance.events import (
     Adopt,
@@ -30,6 +30,7 @@ from ledger.governance.roster import Roster, format_roster, parse_roster, signin
 from ledger.log.leaf import Leaf, make_leaf
 from ledger.origin import Head, recovery_key_name, root_key_name, witness_key_name
 from ledger.proofs.record_proof import make_record_proof
+from ledger.records.private_entry import PrivateBodies, sign_private
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.records.rights import mark_of
 from ledger.schema.vocabulary import Scope

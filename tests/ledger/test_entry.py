@@ -12,16 +12,9 @@ from nacl.signing import SigningKey as PlainKey
 
 from ledger import codec, entry
 from ledger.crypto import is_signature
-from ledger.entry import (
-    Header,
-    PrivateBodies,
-    padded_count,
-    parse_header,
-    records_root,
-    sign_private,
-    sign_public,
-)
+from ledger.entry import Header, parse_header, records_root, sign_public
 from ledger.errors import Malformed
+from ledger.records.private_entry import PrivateBodies, padded_count, sign_private
 from ledger.records.record import padding_hashes
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.entry_headers import FIELDS, SIGNER

@@ -29,8 +29,9 @@ from pathlib import Path
 from typing import Annotated, Literal, TypeAlias
 
 from ledger.codec import Hash, ListForm, Natural, bounded
-from ledger.entry import RECORDS_MAX, Entry, PrivateBodies, check_signature_length, parse_header
+from ledger.entry import RECORDS_MAX, Entry, check_signature_length, parse_header
 from ledger.errors import Conflict, Malformed
+from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record, parse_record
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence, pack, unpack

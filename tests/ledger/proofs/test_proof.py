@@ -14,12 +14,12 @@ from cli.commands.verify import _verify_proof
 from cli.main import pledger
 from ledger import codec
 from ledger.crypto import verify_many
-from ledger.entry import PrivateBodies
 from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
 from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.proofs.record_proof import make_record_proof
+from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.proof import format_proof, parse_proof
 from ledger.verify.report import Level, Report

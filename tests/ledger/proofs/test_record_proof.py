@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
-from ledger.entry import PrivateBodies
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.leaf import make_leaf, parse_leaf
 from ledger.proofs.record_proof import RecordProof, check_record_proof, make_record_proof, parse_record_proof
+from ledger.records.private_entry import PrivateBodies
 from ledger.tlog import merkle
 from ledger.tlog.note import NoteVerifier, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof

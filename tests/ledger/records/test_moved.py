@@ -1,4 +1,4 @@
-"""Tests of `ledger.forks.repair`: a move is no author's fault, and a family's no stays in force."""
+"""Tests of `ledger.records.moved`: a move is no author's fault, and a family's no stays in force."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from ledger.forks.repair import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
 from ledger.records.family import OPEN_DOMAIN
+from ledger.records.moved import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
 from ledger.records.portfolio import add, consent_fault, portfolio_records
 from ledger.records.record import Record, make_record
 from ledger.records.requests import request_value, slip_of

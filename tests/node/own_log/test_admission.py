@@ -16,9 +16,10 @@ from hypothesis import strategies as st
 
 from ledger import codec, crypto
 from ledger.crypto import sealing_public_key
-from ledger.entry import DOMAIN, Entry, PrivateBodies, parse_header, records_root
+from ledger.entry import DOMAIN, Entry, parse_header, records_root
 from ledger.errors import StoreError
 from ledger.governance.events import Grant, format_governance, scope_commitment
+from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
 from node.store import rollback_guard
