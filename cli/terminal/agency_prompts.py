@@ -22,7 +22,7 @@ from node.service.folder import ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.protocol.submission import format_entry_file
+from pledger.protocol.entries import format_entry_file
 
 NODE_KEYS = "the node's keys"
 """How commands name the keys of node and registrar when they ask for the passphrase."""

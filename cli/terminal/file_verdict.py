@@ -19,7 +19,7 @@ from ledger.governance.roster import Roster, parse_roster
 from ledger.sentence import Sentence
 from pledger.base.keyfile import read_public_keys
 from pledger.errors import Usage
-from pledger.protocol.submission import parse_entry_file
+from pledger.protocol.entries import parse_entry_file
 
 Judge = Callable[[Sequence[Roster]], str]
 """Checks a file against the ledger's rosters, and says what the file is; raises `LedgerError` otherwise."""

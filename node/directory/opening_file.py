@@ -9,7 +9,7 @@ from ledger.errors import Malformed, StoreError
 from ledger.governance.events import Card, parse_governance
 from ledger.origin import Origin, parse_origin
 from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, replace_file
-from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
+from pledger.protocol.entries import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 
 OPENING_FILE = "opening.entry"
 ERA_FILE = "era.entry"

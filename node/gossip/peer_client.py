@@ -20,8 +20,8 @@ from node.gossip.pull_schedule import (
 from node.own_log.own_log import OwnLog
 from pledger.protocol.environment import Environment, drive
 from pledger.protocol.messages import OtherAnswer, Procedure, Request, Unreachable
+from pledger.protocol.node_header import authenticated
 from pledger.protocol.procedures import fetch_head_list
-from pledger.protocol.signed_request import authenticated
 
 PEER_PAUSE_MAX_S = 60.0
 """Longest pause for an agency that does not answer. The pause ends when the agency asks this node."""

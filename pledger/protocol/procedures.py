@@ -23,9 +23,9 @@ from ledger.tlog.merkle import LEVEL_BITS, prove_consistency
 from ledger.tlog.note import NoteVerifier, parse_note
 from ledger.tlog.proof import TlogProof, check_proof, parse_proof
 from ledger.tlog.tiles import TILE_WIDTH, Tile, decode_bundle, split_tile
+from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, decode_head_list
 from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
-from pledger.protocol.submission import ENTRIES_PATH
 
 BRANCHES_PATH = "/v1/branches"
 BRANCHES_LISTED_MAX = 64

@@ -11,9 +11,9 @@ import pytest
 from node import rate_limits
 from node.gossip.pull_schedule import Backoff
 from node.rate_limits import KEYS_MAX, Limits, Rate, TokenBuckets
-from pledger.protocol import signed_request
+from pledger.protocol import node_header
 from pledger.protocol.messages import Request
-from pledger.protocol.signed_request import HEADER, WINDOW_S, Authenticator, authenticated
+from pledger.protocol.node_header import HEADER, WINDOW_S, Authenticator, authenticated
 from tests.support.memory_ledger import key
 
 ID = b"i" * 32
@@ -126,7 +126,7 @@ def test_a_false_header_is_no_error_and_names_nobody(name: str) -> None:
 
 def test_what_was_seen_is_bounded_and_never_taken_again(monkeypatch: pytest.MonkeyPatch) -> None:
     """Beyond the bound older headers are refused, including the forgotten headers."""
-    monkeypatch.setattr(signed_request, "SEEN_MAX", 10)
+    monkeypatch.setattr(node_header, "SEEN_MAX", 10)
     door = authenticator()
     requests = [signed(now_s=900 + number) for number in range(30)]
     assert [door.sender(request, 1000) for request in requests] == ["sport"] * 30

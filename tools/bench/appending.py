@@ -24,7 +24,8 @@ from aiohttp import web
 
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
-from pledger.protocol.submission import ENTRIES_PATH, Submission
+from pledger.protocol.entries import ENTRIES_PATH
+from pledger.protocol.submission import Submission
 from tests.support.agencies import (
     REPOSITORY,
     Agency,

@@ -33,9 +33,9 @@ from node.records.slip_limits import CHANGES_A_YEAR, LIVE_MAX
 from node.service.service import Service
 from node.turns import Turns
 from node.witness.witness import ADD_CHECKPOINT_PATH
+from pledger.protocol.entries import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFamily, format_request
-from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
 from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import HOUR, seed

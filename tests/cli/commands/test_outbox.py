@@ -19,8 +19,8 @@ from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
 from ledger.errors import VerificationError
 from pledger.client import http_exchange
+from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Request, Response
-from pledger.protocol.submission import ENTRIES_PATH
 from tests.support.agencies import DEADLINE_S, REPOSITORY, Agency, Nodes, wait_for
 from tests.support.clerks import (
     MARK_FIELDS,

@@ -24,9 +24,10 @@ from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
 from node.store import rollback_guard
 from pledger.client.http_client import HttpClient
+from pledger.protocol.entries import SUBMISSION_BYTES_MAX, format_batch, submit_all
 from pledger.protocol.messages import PROBLEM, ProblemDocument, parse_problem
 from pledger.protocol.procedures import check_receipt, fetch_receipt, submit
-from pledger.protocol.submission import SUBMISSION_BYTES_MAX, Submission, format_batch, submit_all
+from pledger.protocol.submission import Submission
 from pledger.protocol.upload import STRANGER_BYTES_MAX
 from tests.support.agencies import (
     YEAR,

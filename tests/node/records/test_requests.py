@@ -12,6 +12,7 @@ from ledger import codec, crypto
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record
 from pledger.client.http_client import HttpClient
+from pledger.protocol.entries import SUBMISSION_BYTES_MAX
 from pledger.protocol.messages import PROBLEM, ProblemDocument, Response, parse_problem
 from pledger.protocol.signed_request import (
     AGE_MS_MAX,
@@ -25,7 +26,6 @@ from pledger.protocol.signed_request import (
     ask_read,
     format_request,
 )
-from pledger.protocol.submission import SUBMISSION_BYTES_MAX
 from tests.support.agencies import Nodes, found_agencies, mark, records_of
 from tests.support.memory_ledger import HOUR, portfolio_of, record, seed
 from tests.support.operator_commands import accept
