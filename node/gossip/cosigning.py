@@ -32,9 +32,9 @@ from node.gossip.head_server import HeadServer
 from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import loop_time, retry_after_s
 from node.own_log.own_log import OwnLog
+from node.record_store.stores import Stores
 from node.replicas.certification import is_good
 from node.replicas.replicas import Replicas
-from node.store.stores import Stores
 from node.witness.pinning import can_certify
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from node.witness.witnessing import Witnessing

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ledger.origin import Origin
 from node.directory.rosters import Rosters
+from node.record_store.stores import Stores
 from node.replicas.replicas import Replicas
-from node.store.stores import Stores
 from pledger.protocol.heads import HeadListHistory, HeadRow
 
 

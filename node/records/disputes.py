@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ledger.records.portfolio import is_plain
 from ledger.records.record import Record
 from ledger.records.wishes import open_objections
-from node.own_log.admission import OBJECTIONS_ALIAS, aliases_of
+from node.contents.admission import OBJECTIONS_ALIAS, aliases_of
 from node.records.read import RecordAccess
 
 PUPILS_MAX = 65_536

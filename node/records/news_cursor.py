@@ -1,8 +1,8 @@
 """Tells a workspace which of its entries have lost records since the last news request.
 
-A cursor names a position in the erasure journal (`node.store.erasures`). The position is encrypted, because
-it would show how much other schools erase. A cursor holds only for the same journal, the same rights and the
-same day. After that the workspace asks about all entries once, so any other change at the node
+A cursor names a position in the erasure journal (`node.record_store.erasures`). The position is encrypted,
+because it would show how much other schools erase. A cursor holds only for the same journal, the same rights
+and the same day. After that the workspace asks about all entries once, so any other change at the node
 is known by the next day.
 """
 
@@ -14,8 +14,8 @@ from dataclasses import dataclass
 
 from ledger import codec
 from ledger.governance.authorization import Author
+from node.record_store.erasures import JournalPosition
 from node.records.read import RecordAccess
-from node.store.erasures import JournalPosition
 
 NEW_BYTES_MAX = 256 * 1024
 """Most of the journal that is read for a question, some 2,700 records. A question about all entries of an old

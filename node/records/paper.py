@@ -25,12 +25,12 @@ from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, requ
 from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_for
 from ledger.rules import violation
 from ledger.sentence import Sentence
-from node.own_log.admission import MISFILED_ALIAS, misfiled_chain
+from node.contents.admission import MISFILED_ALIAS, misfiled_chain
+from node.record_store.datakeys import Random
 from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.records.links import TERMS, Links
 from node.records.read import RecordAccess
-from node.store.datakeys import Random
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import SignedRequest
 

@@ -30,7 +30,7 @@ from ledger.records.record import Record
 from ledger.records.rights import slip_ended_on
 from ledger.records.slip import share_mark
 from ledger.schema.vocabulary import Scope
-from node.own_log.admission import SHARE_ALIAS
+from node.contents.admission import SHARE_ALIAS
 from node.records.read import ACCESS, RecordAccess
 from pledger.protocol.signed_request import Query, SignedRequest
 

@@ -18,12 +18,12 @@ from node.directory.config import Config
 from node.directory.rosters import Rosters, SignedRoster, ended_size
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
+from node.record_store.stores import Stores
 from node.replicas.certification import Certification
 from node.replicas.forks import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
-from node.store.stores import Stores
 
 
 class Replicas:

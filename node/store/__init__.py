@@ -1,1 +1,1 @@
-"""A node's databases, in SQLite or PostgreSQL."""
+"""A node's databases, in SQLite or PostgreSQL, and the logs in them."""

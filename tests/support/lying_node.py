@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from node.record_store.records import BodyStore
 from node.records.news_cursor import NewsCursors
-from node.store.records import BodyStore
 
 
 @contextmanager

@@ -22,14 +22,14 @@ from ledger.records.portfolio import (
     order_in_entry,
 )
 from ledger.records.record import Record, make_record
+from node.contents.admission import Admission
+from node.contents.pupils import SUMMARY_FORM
 from node.directory.opening_file import save_era_opening
-from node.own_log.admission import Admission
-from node.own_log.pupils import SUMMARY_FORM
 from node.reconcile import repair
+from node.record_store.datakeys import KeyStore
+from node.record_store.records import BodyStore
 from node.records.retention import Retention
 from node.service.node import Node
-from node.store.datakeys import KeyStore
-from node.store.records import BodyStore
 from pledger.protocol.messages import Response, parse_problem
 from pledger.protocol.submission import Submission
 from tests.support.agencies import NODE_SECRETS, YEAR, found_agencies, mark

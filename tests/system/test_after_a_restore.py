@@ -22,8 +22,8 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.rights import mark_of
 from ledger.records.slip import link_key, slip_key
+from node.record_store.losses import Loss
 from node.records.repeated_erasures import RepeatedErasures
-from node.store.losses import Loss
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.restore import RESENT_MAX

@@ -27,7 +27,7 @@ from cli.main import GC_THRESHOLDS
 from cli.terminal import import_dialog, output
 from ledger.entry import RECORDS_MAX
 from ledger.records.record import Basis, Record, make_record
-from node.own_log.admission import Admission
+from node.contents.admission import Admission
 from pledger.workspace.importing import preview as file_import
 from pledger.workspace.model.pupil import Movement, Pupil
 from pledger.workspace.recording import plan as precheck

@@ -14,11 +14,11 @@ import pytest
 
 from ledger import crypto
 from ledger.errors import StoreError, VerificationError
+from node.record_store import records
+from node.record_store.datakeys import KEYS_PER_ROW, SLOT_BITS
+from node.record_store.losses import Losses
+from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
 from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
-from node.store import records
-from node.store.datakeys import KEYS_PER_ROW, SLOT_BITS
-from node.store.losses import Losses
-from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
 from pledger.base.keyfile import read_key_file
 from tests.support.agencies import PASSPHRASE
 from tests.support.canaries import ERASED, KEPT, ON, certificate, found_in

@@ -20,8 +20,8 @@ from ledger.proofs.inventory import Conviction, LogNotes, SavedRecords, hidden_r
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
+from node.record_store.records import BodyStore
 from node.records.retention import Retention
-from node.store.records import BodyStore
 from pledger.errors import Usage
 from pledger.protocol.signed_request import Asker, ask_staff
 from tests.simulator.rereading import Tree

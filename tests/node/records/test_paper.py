@@ -17,9 +17,9 @@ from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
 from ledger.records.rights import SLIP_DOMAIN, is_of_age
 from ledger.records.slip import slip_key
+from node.record_store.records import StoredBody, StoredEntry
 from node.records import paper
 from node.records.families import record_of
-from node.store.records import StoredBody, StoredEntry
 from pledger.protocol.signed_request import OfStaff, PortfolioNews, ask_news
 from pledger.protocol.submission import Submission
 from tests.support.agencies import mark, records_of

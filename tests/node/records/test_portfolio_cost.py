@@ -118,7 +118,7 @@ def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path) -> None:
         steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"))
         for count in (2, 60)
     )
-    decrypting = "node/store/records.py:BodyStore._unlock"
+    decrypting = "node/record_store/records.py:BodyStore._unlock"
     assert 0 < few[decrypting] == many[decrypting]
 
 

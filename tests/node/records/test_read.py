@@ -19,9 +19,9 @@ from ledger.errors import Conflict, StoreError
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.records.record import Record, make_record
 from ledger.verify.ledger import verify
+from node.record_store.access_log import AccessJournal
 from node.service.node import Node
 from node.store import lease
-from node.store.access_log import AccessJournal
 from node.store.lease import Lease
 from node.store.sqlite import SqliteDatabase
 from pledger.client.http_client import HttpClient
@@ -340,8 +340,8 @@ def test_only_the_listed_modules_open_bodies() -> None:
     # admission judges by them, hourly_entry enters the journal, and a backup is proved by what opens: none of
     # these answers anybody
     assert opening == {
-        "node/own_log/admission.py",
-        "node/store/records.py",
+        "node/contents/admission.py",
+        "node/record_store/records.py",
         "node/records/hourly_entry.py",
         "node/records/read.py",
         "node/admin/backup.py",
@@ -433,7 +433,7 @@ def test_kill_9_at_the_moment_of_the_erasure(tmp_path: Path, moment: str, state:
     script = (
         "import os, signal, sys\n"
         "from pathlib import Path\n"
-        "from node.store.records import BodyStore, ErasureJournal, KeyStore\n"
+        "from node.record_store.records import BodyStore, ErasureJournal, KeyStore\n"
         "from node.store.sqlite import SqliteDatabase\n"
         "from tests.support.agencies import found_agencies, records_of\n"
         "from tests.support.staff_requests import take\n"

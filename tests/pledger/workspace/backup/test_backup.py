@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import Malformed
-from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
+from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
 from pledger.workspace.backup.file import BackupReader
 from pledger.workspace.pupils.privacy_notice import ModelNotice
 from pledger.workspace.store.hidden import HIDDEN

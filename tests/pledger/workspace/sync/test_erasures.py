@@ -17,10 +17,10 @@ from ledger.records.erasure import DAYS_HIDDEN, ErasureProof
 from ledger.records.family import DAYS_TO_ERASE
 from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
+from node.record_store.records import BodyStore
 from node.records.erasure_proofs import ErasureProofs
 from node.records.read import RecordAccess
 from node.records.requests import RequestRouter
-from node.store.records import BodyStore
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
 from pledger.workspace.store.hidden import PROOFS

@@ -1,4 +1,4 @@
-"""`node.store.moved_records`: which records are live after an era into which entries moved."""
+"""`node.record_store.moved_records`: which records are live after an era into which entries moved."""
 
 from __future__ import annotations
 

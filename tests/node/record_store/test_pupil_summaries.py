@@ -19,9 +19,9 @@ from ledger.records.portfolio import (
     format_summary,
 )
 from ledger.tlog.merkle import leaf_hash
-from node.own_log.pupils import DISPLACED_MAX, SUMMARY_FORM
+from node.contents.pupils import DISPLACED_MAX, SUMMARY_FORM
 from node.own_log.sequencer import Sequencer
-from node.store.datakeys import TAG_BYTES, KeyStore
+from node.record_store.datakeys import TAG_BYTES, KeyStore
 from node.store.logs import StoredLeaf
 from pledger.protocol.submission import Submission
 from tests.support.agencies import mark

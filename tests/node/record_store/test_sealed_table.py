@@ -1,4 +1,4 @@
-"""`node.store.sealed_table`: rows show nothing, and no copy of a destroyed row can be read."""
+"""`node.record_store.sealed_table`: rows show nothing, and no copy of a destroyed row can be read."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import StoreError
-from node.store.datakeys import KeyAbsence
-from node.store.sealed_table import SealedTable
+from node.record_store.datakeys import KeyAbsence
+from node.record_store.sealed_table import SealedTable
 from tests.support.agencies import found_agencies
 from tests.support.postgres_server import PostgresServer
 

@@ -4,7 +4,7 @@ Older copies of both databases still have everything that was destroyed since, d
 days after an erasure the node creates a new wrapping key, and encrypts ``keys.db`` with the new key. Later
 the node destroys the old wrapping key. From then on nobody can decrypt a copy from before the erasure. Until
 then an operator can restore an older copy, and the node destroys everything again that the journal lists
-(`node.store.erasures`).
+(`node.record_store.erasures`).
 
 The file is encrypted with the master key from ``node.key``, which never changes. Number 0 stands for the
 master key itself: a new ``keys.db`` has it until the first wrapping key is safe on disk.

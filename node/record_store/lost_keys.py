@@ -1,9 +1,9 @@
 """Finds the data keys that an older ``keys.db`` lacks, and the entries that cannot be decrypted without them.
 
 The log's database notes the number of each row of keys, in the transaction that stores the encrypted data.
-The row itself was synced before (`node.store.datakeys`). After a crash between the two, there is a row that
-no data needs, which is no loss. If a noted row is missing, then an older copy of ``keys.db`` was restored, or
-a ``keys.db-wal`` was lost.
+The row itself was synced before (`node.record_store.datakeys`). After a crash between the two, there is a row
+that no data needs, which is no loss. If a noted row is missing, then an older copy of ``keys.db`` was
+restored, or a ``keys.db-wal`` was lost.
 
 The authors still have the bodies of such entries, and send them again (`pledger.workspace.sync.receipts`).
 The node then encrypts the bodies with new keys. An erased body needs no key: it does not count as missing,
@@ -20,8 +20,8 @@ from ledger.entry import RECORDS_MAX
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState
 from ledger.origin import Place
+from node.record_store.datakeys import SLOT_BITS
 from node.store.database import Database, batches
-from node.store.datakeys import SLOT_BITS
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore
 

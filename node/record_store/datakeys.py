@@ -4,9 +4,9 @@ Rules:
 - Each data key encrypts a single body, once. The key is random, and is safe on disk before the caller gets
   the key. So a power cut can never take away the key of an encrypted body.
 - The rows are encrypted with a wrapping key, which lies in another file and changes
-  (`node.store.wrapping_keys`). To erase a data key, the store decrypts the row, replaces the key by zeros,
-  and encrypts the row again with a new nonce. A truncating checkpoint then removes both copies of the old row
-  that SQLite has. A key of zeros means "erased" and is never used to encrypt.
+  (`node.record_store.wrapping_keys`). To erase a data key, the store decrypts the row, replaces the key by
+  zeros, and encrypts the row again with a new nonce. A truncating checkpoint then removes both copies of the
+  old row that SQLite has. A key of zeros means "erased" and is never used to encrypt.
 - The numbers of the rows are random. If an older copy of ``keys.db`` is restored, the store never gives a new
   key the number of a key that the copy lacks. So the bodies of lost keys are missing, and are never decrypted
   with a wrong key.
@@ -29,9 +29,9 @@ from ledger import crypto
 from ledger.crypto import KEY_BYTES, NONCE_BYTES
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.record import PSEUDONYM_BYTES
-from node.store import erasures
+from node.record_store import erasures
+from node.record_store.wrapping_keys import WrappingKeys
 from node.store.database import Damaged, Database, Schema, batches
-from node.store.wrapping_keys import WrappingKeys
 
 Random: TypeAlias = Callable[[int], bytes]
 """Function that returns the given number of random bytes: ``os.urandom``, or a generator with a seed in a
@@ -282,7 +282,7 @@ class KeyStore:
         """Encrypt the stored data keys again with the newest wrapping key, unless they already are.
 
         If ``keys.db`` is so old a copy that its wrapping key is destroyed, delete all rows. The authors of
-        the entries then send the bodies again (`node.store.lost_keys`).
+        the entries then send the bodies again (`node.record_store.lost_keys`).
         """
         self._wrapping.load()
         under = wrapping_number(self.database)

@@ -1,8 +1,8 @@
 """Stores an encrypted summary of each pupil's records, so that most new records need no old bodies.
 
 A summary has only facts that follow from the pupil's bodies (`ledger.records.portfolio.PortfolioSummary`). If
-a body is erased, the pupil's summary is erased too. `node.store.records` creates the table and opens the
-transactions.
+a body is erased, the pupil's summary is erased too. `node.record_store.records` creates the table and opens
+the transactions.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ from pathlib import Path
 
 from ledger import crypto
 from ledger.errors import StoreError, VerificationError
+from node.record_store.datakeys import DataKey, KeyStore
 from node.store.database import Database, batches
-from node.store.datakeys import DataKey, KeyStore
 
 STEP_BYTES = 512
 """The length of a summary is a multiple of this number. A single step holds a row whose lists are full
-(`node.own_log.pupils`), so the length tells nothing about a pupil's slips, years or corrections."""
+(`node.contents.pupils`), so the length tells nothing about a pupil's slips, years or corrections."""
 
 
 class Summaries:

@@ -1,4 +1,4 @@
-"""`node.store.datakeys`: keys are durable before use, never given twice, and gone after an erasure."""
+"""`node.record_store.datakeys`: keys are durable before use, never given twice, and gone after an erasure."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import Malformed, StoreError
-from node.store import datakeys
-from node.store.datakeys import KEYS_PER_ROW, DataKey, KeyAbsence, KeyStore
+from node.record_store import datakeys
+from node.record_store.datakeys import KEYS_PER_ROW, DataKey, KeyAbsence, KeyStore
+from node.record_store.wrapping_keys import WrappingKeys
 from node.store.sqlite import SqliteDatabase
-from node.store.wrapping_keys import WrappingKeys
 
 MASTER = b"m" * 32
 SUBJECT = b"p" * 32

@@ -10,16 +10,16 @@ from ledger.errors import Conflict, LedgerError, StoreError
 from ledger.governance.roster import Roster
 from ledger.origin import Origin
 from ledger.tlog.merkle import root_at
-from node.store.access_log import AccessJournal
+from node.record_store.access_log import AccessJournal
+from node.record_store.datakeys import KeyStore
+from node.record_store.erasures import ErasureJournal
+from node.record_store.losses import Losses
+from node.record_store.records import BodyStore
+from node.record_store.wrapping_keys import WrappingKeys
 from node.store.database import Database
-from node.store.datakeys import KeyStore
-from node.store.erasures import ErasureJournal
 from node.store.lease import Lease
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore
-from node.store.losses import Losses
-from node.store.records import BodyStore
-from node.store.wrapping_keys import WrappingKeys
 from pledger.base import jsonlog
 
 

@@ -1,4 +1,5 @@
-"""`node.store.records`: bodies are found by tag and hash, sealed on disk, and destroyed without trace."""
+"""`node.record_store.records`: bodies are found by tag and hash, sealed on disk, and destroyed without
+trace."""
 
 from __future__ import annotations
 
@@ -17,13 +18,10 @@ from ledger.errors import Conflict, StoreError
 from ledger.origin import Place
 from ledger.records.record import hash_of_parts
 from ledger.tlog import merkle
-from node.store import datakeys, logs
-from node.store.connect import open_database
-from node.store.database import Database, Schema
-from node.store.datakeys import KeyAbsence, KeyStore
-from node.store.erasures import ErasureJournal
-from node.store.logs import LogStore, StoredLeaf
-from node.store.records import (
+from node.record_store import datakeys
+from node.record_store.datakeys import KeyAbsence, KeyStore
+from node.record_store.erasures import ErasureJournal
+from node.record_store.records import (
     PADDING_STEP_BYTES,
     SCHEMA,
     Body,
@@ -32,8 +30,12 @@ from node.store.records import (
     StoredBody,
     StoredEntry,
 )
+from node.record_store.wrapping_keys import WrappingKeys
+from node.store import logs
+from node.store.connect import open_database
+from node.store.database import Database, Schema
+from node.store.logs import LogStore, StoredLeaf
 from node.store.sqlite import SqliteDatabase
-from node.store.wrapping_keys import WrappingKeys
 from node.turns import finish
 from tests.support.agencies import REPOSITORY
 
@@ -620,14 +622,14 @@ def test_only_the_listed_modules_delete_rows() -> None:
     }
     # old nonces, access records in the log, old cosignatures: none a body
     assert deleting == {
-        "node/store/records.py",
-        "node/store/datakeys.py",  # rows of a copy whose wrapping key was destroyed: nothing opens them
-        "node/store/lost_keys.py",  # numbers of key rows on which nothing rests any more
-        "node/store/access_log.py",
+        "node/record_store/records.py",
+        "node/record_store/datakeys.py",  # rows of a copy whose wrapping key was destroyed: unreadable
+        "node/record_store/lost_keys.py",  # numbers of key rows on which nothing rests any more
+        "node/record_store/access_log.py",
         "node/records/requests.py",
         "node/store/logs.py",
         "node/store/evidence.py",  # beyond 64 pieces of an era, and notes that are explained
-        "node/store/losses.py",  # who has caught up after an earlier loss
-        "node/store/sealed_table.py",  # journal rows, visits, and requests that are settled
+        "node/record_store/losses.py",  # who has caught up after an earlier loss
+        "node/record_store/sealed_table.py",  # journal rows, visits, and requests that are settled
     }
     assert len(re.findall(r"DELETE FROM", (REPOSITORY / "node/store/logs.py").read_text())) == 1

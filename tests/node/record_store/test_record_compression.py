@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.store import record_compression
-from node.store.record_compression import lengthen, shorten_each
+from node.record_store import record_compression
+from node.record_store.record_compression import lengthen, shorten_each
 from tests.support.agencies import mark, records_of
 
 PIECES = st.one_of(

@@ -12,7 +12,7 @@ import pytest
 
 from ledger.errors import StoreError
 from ledger.records.record import Record
-from node.store import datakeys, lost_keys
+from node.record_store import datakeys, lost_keys
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.procedures import parse_names
 from pledger.protocol.submission import Submission

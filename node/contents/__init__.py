@@ -1,0 +1,1 @@
+"""The private contents of the own log's entries: judges them for the sequencer, and stores them."""
