@@ -32,9 +32,9 @@ from node.gossip.head_server import HeadServer
 from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import loop_time, retry_after_s
 from node.own_log.own_log import OwnLog
-from node.record_store.stores import Stores
 from node.replicas.certification import is_good
 from node.replicas.replicas import Replicas
+from node.store.log_stores import LogStores
 from node.witness.pinning import can_certify
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from node.witness.witnessing import Witnessing
@@ -148,7 +148,7 @@ class CosignatureCollector:
     """Does the database work for gathering cosignatures on the own log, in the thread of the databases."""
 
     def __init__(
-        self, rosters: Rosters, stores: Stores, own: OwnLog, replicas: Replicas, witnessing: Witnessing
+        self, rosters: Rosters, stores: LogStores, own: OwnLog, replicas: Replicas, witnessing: Witnessing
     ) -> None:
         self._rosters = rosters
         self._stores = stores

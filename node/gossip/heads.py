@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ledger.origin import Origin
 from node.directory.rosters import Rosters
-from node.record_store.stores import Stores
 from node.replicas.replicas import Replicas
+from node.store.log_stores import LogStores
 from pledger.protocol.heads import HeadListHistory, HeadRow
 
 
@@ -15,7 +15,11 @@ class Heads:
     """The list of sizes and roots that nodes compare to find missing leaves."""
 
     def __init__(
-        self, rosters: Rosters, stores: Stores, replicas: Replicas, cosigned: Callable[[], Mapping[str, int]]
+        self,
+        rosters: Rosters,
+        stores: LogStores,
+        replicas: Replicas,
+        cosigned: Callable[[], Mapping[str, int]],
     ) -> None:
         """``cosigned`` returns the size that this node has cosigned of each log."""
         self._rosters = rosters

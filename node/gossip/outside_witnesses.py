@@ -19,9 +19,9 @@ from ledger.tlog.policy import Policy, has_quorum
 from node.gossip.cosigning import TURNS_MAX, OtherSizeAnswer, RetryAnswer, format_add_checkpoint, read_answer
 from node.gossip.pull_schedule import loop_time
 from node.own_log.own_log import OwnLog
-from node.record_store.stores import Stores
 from node.replicas.certification import is_good, with_lines
 from node.replicas.published import PublishedFiles
+from node.store.log_stores import LogStores
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
 from pledger.protocol.environment import Environment
@@ -61,7 +61,7 @@ class OutsideWitnesses:
     def __init__(
         self,
         policy: Policy,
-        stores: Stores,
+        stores: LogStores,
         own: OwnLog,
         published: PublishedFiles,
         witnessing: Witnessing,

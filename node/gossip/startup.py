@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ledger.errors import LedgerError, VerificationError
 from node.directory.config import Config
@@ -18,7 +18,6 @@ from node.gossip.peers import Peers
 from node.gossip.pull_schedule import jitter, loop_time
 from node.own_log.gate import Cause
 from node.own_log.own_log import OwnLog, is_copy
-from node.reconcile.eras import Eras
 from node.replicas.replica import fetch_opening
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
@@ -38,7 +37,7 @@ class StartupCheck:
         config: Config,
         own: OwnLog,
         replicas: Replicas,
-        eras: Eras,
+        start_log: Callable[[int], bool],
         peers: Peers,
         *,
         process: str,
@@ -46,11 +45,14 @@ class StartupCheck:
         clock: NodeClock,
         env: Environment,
     ) -> None:
-        """``process`` is the id by which this process tells itself from a duplicate."""
+        """``start_log(hour)`` writes the log's first entry if that is allowed, and returns whether it did.
+
+        ``process`` is the id by which this process tells itself from a duplicate.
+        """
         self._config = config
         self._own = own
         self._replicas = replicas
-        self._eras = eras
+        self._start_log = start_log
         self._peers = peers
         self._process = process
         self._client = client
@@ -143,5 +145,5 @@ class StartupCheck:
 
     async def _open_log(self) -> None:
         """Write the log's first entry, if the log is empty and the gate allows it."""
-        if await self._env.run_in_db_thread(self._eras.start_log, self._clock.hour()):
+        if await self._env.run_in_db_thread(self._start_log, self._clock.hour()):
             jsonlog.event("log.founded", origin=str(self._own.origin))

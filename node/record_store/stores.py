@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 
 from ledger.errors import Conflict, LedgerError, StoreError
-from ledger.governance.roster import Roster
-from ledger.origin import Origin
-from ledger.tlog.merkle import root_at
+from node.directory.rosters import Rosters
 from node.record_store.access_log import AccessJournal
 from node.record_store.datakeys import KeyStore
 from node.record_store.erasures import ErasureJournal
@@ -18,52 +16,30 @@ from node.record_store.records import BodyStore
 from node.record_store.wrapping_keys import WrappingKeys
 from node.store.database import Database
 from node.store.lease import Lease
-from node.store.log_state import StoredLogs
-from node.store.logs import LogStore
+from node.store.log_stores import LogStores
 from pledger.base import jsonlog
 
 
-class Stores:
-    """Opens the stores. If an older copy of a database was restored, erased data is destroyed again."""
+class Stores(LogStores):
+    """Adds the record stores. If an older copy of a database was restored, erased data is destroyed again."""
 
-    def __init__(self, database: Database, keys_database: Database, holder: str, *, is_shared: bool) -> None:
+    def __init__(
+        self, database: Database, keys_database: Database, holder: str, rosters: Rosters, *, is_shared: bool
+    ) -> None:
         """Take both leases before anything is read, so that no earlier process changes the data."""
-        self.database, self.keys_database = database, keys_database
-        self._leases = [Lease(database, holder), Lease(keys_database, holder)]
+        super().__init__(database, holder, rosters.ledger_id, rosters)
+        self.keys_database = keys_database
+        self._keys_lease = Lease(keys_database, holder)
         self._is_shared = is_shared
         self._changes = 0
 
-    def open(
-        self,
-        ledger_id: bytes,
-        rosters: Sequence[Roster],
-        wrapping: WrappingKeys,
-        erasures: Path,
-        random: Callable[[int], bytes],
-    ) -> None:
-        """Open the stores of logs, record contents, data keys, the access journal and losses."""
-        self.leaves = LogStore(self.database)
-        self.histories = StoredLogs(
-            self.leaves, ledger_id, lambda: {roster.hash: roster for roster in rosters}
-        )
+    def open(self, wrapping: WrappingKeys, erasures: Path, random: Callable[[int], bytes]) -> None:
+        """Open the stores of record contents, data keys, the access journal and losses."""
         self.data_keys = KeyStore(self.keys_database, wrapping, random)
         self.erasures = ErasureJournal(erasures)
         self.bodies = BodyStore(self.database, self.data_keys, self.erasures)
         self.journal = AccessJournal(self.database, self.data_keys)
         self.losses = Losses(self.database, self.data_keys)
-
-    @property
-    def token(self) -> int:
-        """Number of this process's lease, the exclusive right to write the database.
-
-        Later leases have higher numbers.
-        """
-        return self._leases[0].token
-
-    @property
-    def overtaken_by(self) -> str | None:
-        """Name of the process that has taken the databases from this process, or None."""
-        return self._leases[0].overtaken_by
 
     def renew_lease(self) -> bool:
         """Give a sign of life to the processes that stand by; return whether this process is still the node.
@@ -84,7 +60,7 @@ class Stores:
     def close(self) -> None:
         """Close both databases."""
         if self._is_shared:
-            self._leases[0].release()
+            self._lease.release()
         self.database.close()
         self.keys_database.close()
 
@@ -102,7 +78,3 @@ class Stores:
         """
         with contextlib.suppress(StoreError):
             self.bodies.finish_erasures()
-
-    def root_at(self, origin: Origin, size: int) -> bytes:
-        """Return the Merkle root of the first ``size`` stored leaves of a log."""
-        return root_at(self.leaves.reader(str(origin)), size)

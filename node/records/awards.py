@@ -77,7 +77,7 @@ class Awards:
             return None
         roster = sequencer.state.authority.roster
         assert roster is not None, "a log with records has adopted a roster"
-        kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
+        kind = applied_kind(self.access.contents.record_schema.kinds[record.kind], record.fields)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
         own, subject, achievement = (uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3))
         award = credential.Award(
@@ -149,7 +149,7 @@ class Awards:
         if record is None:
             return self.access.bodies.state(name) != "erased"
         is_live = name in self.access.portfolio(record.pseudonym).live
-        return is_live and not self.access.sequencer.signed_by_thief([record])
+        return is_live and not self.access.contents.signed_by_thief([record])
 
     def _status_index(self, record: bytes) -> int:
         """Return the index of a record's award in the revocation lists; draw and store it on first use.

@@ -59,7 +59,7 @@ class Disputes:
 
     def _open_objections(self, access: RecordAccess, pseudonym: bytes) -> dict[bytes, bytes]:
         """Map the hash of each disputed record of a pupil to the hash of the objection."""
-        tag, moved = access.data_keys.pseudonym_tag(pseudonym), access.sequencer.moved
+        tag, moved = access.data_keys.pseudonym_tag(pseudonym), access.contents.moved
         waiting = [record.hash for record in access.journal.pending_of(pseudonym) if not is_plain(record)]
         # In a repaired log, the same events as for the summaries change which stored records count.
         history = None if moved is None else (moved.mark(), access.bodies.summaries.forgotten)

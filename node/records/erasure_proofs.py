@@ -80,7 +80,7 @@ class ErasureProofs:
     def _reasons_for(self, pseudonym: bytes, scopes: Iterable[Scope]) -> Iterator[_Reason]:
         """Yield the notes about erased records that staff with these rights may hold."""
         own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
-        kinds = self.access.sequencer.record_schema.kinds
+        kinds = self.access.contents.record_schema.kinds
         readable = {
             name for scope in own for name in scope.kinds if name in kinds and may_hold(scope, kinds[name])
         }

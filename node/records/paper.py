@@ -229,7 +229,7 @@ class PaperRequests:
             raise _refused(_NOTHING_WAITS)
         if leaf.header.author == asked.key:
             raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
-        if self.access.sequencer.stolen_among([withdrawal]):
+        if self.access.contents.stolen_among([withdrawal]):
             raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
         ErasureProofs(access=self.access).keep_confirmed(withdrawal, asked)
         self.access.bodies.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
@@ -285,7 +285,7 @@ class PaperRequests:
         answer does not tell whether the portfolio exists.
         """
         scopes = self.access.admission().scopes_of(author)
-        kind = self.access.sequencer.record_schema.kinds.get(KEY_KIND)
+        kind = self.access.contents.record_schema.kinds.get(KEY_KIND)
         is_own = (
             any(kind is not None and may_speak_for(scope, kind, pseudonym) for scope in scopes)
             if is_clerk

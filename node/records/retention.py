@@ -73,7 +73,7 @@ class Retention:
         In an old school some marks of every pupil expire in each term. Without the summaries, the next import
         would decrypt all portfolios. A crash in between loses only that time.
         """
-        summaries = self.access.admission().summaries_without(records, self.access.sequencer.record_schema)
+        summaries = self.access.admission().summaries_without(records, self.access.contents.record_schema)
         self.access.bodies.erase(record.hash for record in records)
         self.access.bodies.put_summaries(summaries)
 

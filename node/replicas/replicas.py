@@ -18,18 +18,18 @@ from node.directory.config import Config
 from node.directory.rosters import Rosters, SignedRoster, ended_size
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
-from node.record_store.stores import Stores
 from node.replicas.certification import Certification
 from node.replicas.forks import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
+from node.store.log_stores import LogStores
 
 
 class Replicas:
     """Stores the logs received from other agencies, and passes news about the own log to `OwnLog`."""
 
-    def __init__(self, config: Config, rosters: Rosters, stores: Stores, own: OwnLog) -> None:
+    def __init__(self, config: Config, rosters: Rosters, stores: LogStores, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
         self._config = config
         self._rosters = rosters

@@ -101,7 +101,7 @@ class SummarySchool(LocalAgency):
         state = self.node.own.sequencer.state
         author = judge_author(state.authority, self.person().signer.public_key, day=DAY, index=state.size)
         assert isinstance(author, Author)
-        judged = self.admission.judge_each(records, author, self.node.own.sequencer.record_schema, DAY)
+        judged = self.admission.judge_each(records, author, self.node.contents.record_schema, DAY)
         return {signed.hash: list(violations) for signed, violations in judged}
 
     def expire(self, *records: Record) -> None:
@@ -110,7 +110,7 @@ class SummarySchool(LocalAgency):
 
     def row_of(self, pupil: str) -> bytes:
         """Return a pupil's stored summary, or b"" if there is none that the node would believe."""
-        pseudonym, moved = portfolio_of(pupil), self.node.own.sequencer.moved
+        pseudonym, moved = portfolio_of(pupil), self.node.contents.moved
         tag = self.keys.pseudonym_tag(pseudonym)
         row = self.bodies.summaries.read([tag]).get(tag, b"")
         return row if row.startswith(SUMMARY_FORM + (moved.mark() if moved else b"") + pseudonym) else b""
@@ -129,7 +129,7 @@ class SummarySchool(LocalAgency):
 
     def fold(self, pseudonym: bytes) -> Portfolio:
         """Return a pupil's portfolio, computed from all bodies that open."""
-        return self.admission.portfolio(pseudonym, self.node.own.sequencer.record_schema)
+        return self.admission.portfolio(pseudonym, self.node.contents.record_schema)
 
     def verdicts(self, entries: Sequence[tuple[str, Submission]]) -> list[list[str]]:
         """Return the expected result of `refusals`, computed from all bodies."""

@@ -218,7 +218,7 @@ def _read_portfolio(agency: Agency) -> float:
     with closing(agency.node()) as node:
         admission = Admission(node.stores.bodies, node.records.requests.access.data_keys)
         start = time.monotonic()
-        portfolio = admission.portfolio(portfolio_of(GRADUATE), node.own.sequencer.record_schema)
+        portfolio = admission.portfolio(portfolio_of(GRADUATE), node.contents.record_schema)
         seconds = time.monotonic() - start
     assert len(portfolio.live) == GRADUATE_RECORDS
     return seconds * 1000

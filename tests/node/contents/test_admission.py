@@ -337,11 +337,9 @@ def test_posting_a_grant_again_restores_its_scope(local: LocalAgency) -> None:
     [refused] = local.post(agency.seal(agency.enrol("boris")))
     assert parse_problem(refused).code == "record.scope"
     grant = agency.grant("clerk")
-    assert local.node.own.sequencer.is_missing_bodies(grant.entry.header.entry_id), (
-        "so that its registrar is told"
-    )
+    assert local.node.contents.is_missing_bodies(grant.entry.header.entry_id), "so that its registrar is told"
     local.take(grant)
-    assert not local.node.own.sequencer.is_missing_bodies(grant.entry.header.entry_id)
+    assert not local.node.contents.is_missing_bodies(grant.entry.header.entry_id)
     local.take(agency.enrol("boris"))
 
 
@@ -628,7 +626,7 @@ def _taken_back(local: LocalAgency, old: Record) -> Record:
         kind=old.kind,
         period=YEAR,
         fields={"reason_code": "entered_in_error"},
-        basis=Basis(act=local.node.own.sequencer.record_schema.kinds[old.kind].act),
+        basis=Basis(act=local.node.contents.record_schema.kinds[old.kind].act),
         salts=(seed(f"a{old.hash.hex()}")[:16], seed(f"b{old.hash.hex()}")[:16]),
         supersedes=old.hash,
     )

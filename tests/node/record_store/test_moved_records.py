@@ -28,7 +28,7 @@ def one_entry(net: Net, fact: Record, number: int, by: str = "clerk") -> Submiss
 def portfolio(net: Net, pupil: str = ANNA) -> Portfolio:
     """Return a pupil's portfolio at the owner's node."""
     release = net.peers[OWNER].node.records.requests.access
-    return release.admission().portfolio(mark(pupil).pseudonym, release.sequencer.record_schema)
+    return release.admission().portfolio(mark(pupil).pseudonym, release.contents.record_schema)
 
 
 @pytest.mark.slow
@@ -94,8 +94,8 @@ def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: 
     with net_of(tmp_path, *THREE, "youth") as net:
         again = net.agencies[OWNER].enrol("hidden", number=500)
         hidden, _ = late_branch(net, [again])
-        sequencer = net.peers[OWNER].node.own.sequencer
-        net.wait_for(lambda: sequencer.is_missing_bodies(hidden.entry.header.entry_id), 30)
+        contents = net.peers[OWNER].node.contents
+        net.wait_for(lambda: contents.is_missing_bodies(hidden.entry.header.entry_id), 30)
         take(net, [hidden])  # its author posts again what the disk has lost
         assert again.private is not None and hidden.private is not None
         live = set(portfolio(net, "hidden").live)

@@ -155,7 +155,7 @@ def give_key(school: SummarySchool, pupil: str) -> None:
 
 def of_another_branch(school: SummarySchool, word: str) -> Submission:
     """Return an entry about Anna whose bodies are stored, but which the log lacks."""
-    owed, record_schema = school.entry([(word, "anna", 0)]), school.node.own.sequencer.record_schema
+    owed, record_schema = school.entry([(word, "anna", 0)]), school.node.contents.record_schema
     assert owed.private is not None
     stored = school.admission._stored(
         owed.private, owed.entry.header.entry_id, record_schema, Place(1, 1 << 36)
@@ -273,7 +273,7 @@ def test_a_summary_made_under_other_eras_is_not_believed(school: SummarySchool) 
 def test_each_change_of_an_earlier_era_changes_the_mark_of_the_summaries(school: SummarySchool) -> None:
     enrol(school, "anna")
     school.begin_era()
-    moved, store, first = school.node.own.sequencer.moved, school.node.stores.leaves, "test/district/1"
+    moved, store, first = school.node.contents.moved, school.node.stores.leaves, "test/district/1"
     assert moved is not None
     marks = [moved.mark()]
     with school.node.stores.database.transaction():

@@ -161,7 +161,7 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
     assert numbers_in(recent / "data", keys) == numbers_in(*folders(erased)) == {KEPT}
     put_back(erased, tmp_path / "copy")
     assert erased.node.stores.bodies.state(certificate("boris", KEPT).hash) == "missing"
-    assert erased.node.own.sequencer.missing_bodies, "whoever recorded them is asked for them"
+    assert erased.node.contents.missing_bodies, "whoever recorded them is asked for them"
 
 
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:

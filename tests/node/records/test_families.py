@@ -419,7 +419,7 @@ def test_odd_records_of_staff_are_refused_without_a_server_error(school: School,
 
 def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Parent) -> None:
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
-    record_schema = school.node.own.sequencer.record_schema
+    record_schema = school.node.contents.record_schema
     fewer = replace(
         record_schema,
         kinds={name: kind for name, kind in record_schema.kinds.items() if name != ANNA[2].kind},

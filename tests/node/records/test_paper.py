@@ -847,7 +847,7 @@ def test_a_request_of_no_known_form_stops_no_reading(school: School) -> None:
     """An era can bring such a request from another branch."""
     school.take(school.agency.revoke("clerk", Place(1, 0)))
     strange = odd_record("request", {}, period=ANNA[0].period, request={"raw": b"", "signature": b""})
-    assert school.node.own.sequencer.stolen_among([strange]) == frozenset()
+    assert school.node.contents.stolen_among([strange]) == frozenset()
 
 
 def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school: School) -> None:
@@ -871,4 +871,4 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
     with school.node.records.requests.access.database.transaction():
         school.node.stores.bodies.put([entry])
     school.take(school.agency.revoke("clerk", Place(1, 0)))
-    assert school.node.own.sequencer.stolen_among([strange]) == {strange.hash}
+    assert school.node.contents.stolen_among([strange]) == {strange.hash}
