@@ -51,7 +51,7 @@ class PeerClient:
         """Run a client procedure with an agency's node, and return the result.
 
         The addresses of the agency are tried until the node answers. This node signs every request
-        (``signed_request``). Raises `Unreachable` if no address answers, or the errors of the procedure. If a
+        (``node_header``). Raises `Unreachable` if no address answers, or the errors of the procedure. If a
         different server answers at an address, the status shows this. A proxy's 502 counts as such an answer
         only if the node answers at another address; otherwise the node may just be stopped.
         """

@@ -12,7 +12,7 @@ from node import rate_limits
 from node.gossip.pull_schedule import Backoff
 from node.rate_limits import KEYS_MAX, Limits, Rate, TokenBuckets
 from pledger.protocol import node_header
-from pledger.protocol.messages import Request
+from pledger.protocol.messages import MSGPACK, TEXT, OtherAnswer, Request, Response, check_sender
 from pledger.protocol.node_header import HEADER, WINDOW_S, Authenticator, authenticated
 from tests.support.memory_ledger import key
 
@@ -92,6 +92,15 @@ def signed(request: Request = REQUEST, **changes: object) -> Request:
 def authenticator() -> Authenticator:
     keys = {"sport": key("sport node").public_key, "centre": key("centre node").public_key}
     return Authenticator(ID, "district", keys.get)
+
+
+def test_signing_adds_the_header_and_changes_nothing_else() -> None:
+    """Without the expected media type, a node would take a proxy's text for another node's answer."""
+    request = replace(REQUEST, body=b"x", offset=5, answer_bytes_max=100, media_type=MSGPACK)
+    assert signed(request).headers.keys() == {HEADER}
+    assert replace(signed(request), headers={}) == request
+    with pytest.raises(OtherAnswer):
+        check_sender("http://sport", signed(request), Response(status=200, body=b"OK", content_type=TEXT))
 
 
 def test_a_header_names_its_sender_once() -> None:
