@@ -5,13 +5,9 @@ The ledger is like any other: the root key signs the first roster, and the regis
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import datetime
 import os
-import queue
-import threading
-from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -23,10 +19,9 @@ from node.admin.grants import grant_key, open_agency
 from node.admin.roster_drafts import DraftChanges, first_roster
 from node.admin.roster_votes import apply_install, plan_install, vote_as_agency
 from node.admin.setup import ChosenPassphrases
+from node.admin.temporary_node import temporary_node
 from node.directory.config import Config, parse_config
 from node.directory.rosters import load_rosters
-from node.service.node import open_node
-from node.service.process import serve
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import DirectorySource
 from pledger.errors import Usage
@@ -116,40 +111,12 @@ def open_first_workspace(
     )
     registrar, key = agency.unlock(node_passphrase), workspace.public_key()
     days = {"valid_from": now.date(), "valid_until": clerk.valid_until}
-    with _running_node(config, node_passphrase) as url:
+    with contextlib.ExitStack() as stack:
+        url = config.url
+        if not _is_running(config):
+            _, url = stack.enter_context(temporary_node(config, node_passphrase))
         grant_key(open_agency(config.directory, url), registrar, key, clerk.scope, now, **days).index()
     return workspace
-
-
-@contextlib.contextmanager
-def _running_node(config: Config, passphrase: str) -> Iterator[str]:
-    """Yield an address of the agency's node. Unless the node runs already, run it until the block ends."""
-    if _is_running(config):
-        yield config.url
-        return
-    started: queue.SimpleQueue[str | BaseException] = queue.SimpleQueue()
-    stops: list[Callable[[], object]] = []
-
-    def await_end(stop: asyncio.Event) -> None:
-        loop = asyncio.get_running_loop()
-        stops.append(lambda: loop.call_soon_threadsafe(stop.set))
-
-    def run() -> None:
-        try:
-            serve(config, lambda: open_node(config, passphrase, is_vouched=False), started.put, await_end)
-        except BaseException as error:  # raised again in the caller's thread
-            started.put(error)
-
-    thread = threading.Thread(target=run, daemon=True)
-    thread.start()
-    url = started.get()
-    if isinstance(url, BaseException):
-        raise url
-    try:
-        yield url
-    finally:
-        stops[0]()
-        thread.join()
 
 
 def _is_running(config: Config) -> bool:

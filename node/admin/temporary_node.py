@@ -1,0 +1,48 @@
+"""Runs an agency's node in a thread, for a command that needs it for a while."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from queue import SimpleQueue
+from threading import Thread
+
+from node.directory.config import Config
+from node.service.node import Node, open_node
+from node.service.process import serve
+
+
+@contextmanager
+def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]]:
+    """Yield the running node and its address, and stop it when the block ends; raise what keeps it from
+    starting."""
+    started: SimpleQueue[str | BaseException] = SimpleQueue()
+    nodes: list[Node] = []
+    stops: list[Callable[[], object]] = []
+
+    def open_and_keep() -> Node:
+        nodes.append(open_node(config, passphrase, is_vouched=False))
+        return nodes[-1]
+
+    def await_end(stop: asyncio.Event) -> None:
+        loop = asyncio.get_running_loop()
+        stops.append(lambda: loop.call_soon_threadsafe(stop.set))
+
+    def run() -> None:
+        try:
+            serve(config, open_and_keep, started.put, await_end)
+        except BaseException as error:  # raised again in the caller's thread
+            started.put(error)
+
+    thread = Thread(target=run, daemon=True)
+    thread.start()
+    url = started.get()
+    if isinstance(url, BaseException):
+        raise url
+    try:
+        yield nodes[-1], url
+    finally:
+        if thread.is_alive():
+            stops[-1]()
+        thread.join()
