@@ -30,7 +30,7 @@ from node.directory.rosters import Rosters
 from node.gossip.clock_check import NodeClock
 from node.gossip.head_server import HeadServer
 from node.gossip.peer_client import PeerClient
-from node.gossip.pull_schedule import loop_time, retry_after_s
+from node.gossip.pull_schedule import Backoff, loop_time, retry_after_s
 from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good
 from node.replicas.replicas import Replicas
@@ -44,9 +44,8 @@ from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreac
 
 PENDING_MAX_S = 30.0
 """Longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt."""
-RETRY_MIN_S, RETRY_MAX_S = 0.5, 60.0
-"""Shortest and longest pause before a failed witness is asked again. The pause doubles with each failure,
-and is shortened at random."""
+RETRY_MIN_S, RETRY_MAX_S = 0.4, 40.0
+"""First and longest pause before a failed witness is asked again. With jitter that is at most a minute."""
 LOOK_S = 1.0
 """Seconds between two attempts while this node may not gather. That can change at any moment, with an
 answer of another node or a correction of the clock."""
@@ -99,7 +98,6 @@ class _WitnessState:
     done: int = -1
     """The size for which the witness need not be asked again."""
     due: float = 0.0
-    failures: int = 0
     is_busy: bool = False
     is_silent: bool = False
     """Whether the last request got no answer at all."""
@@ -292,6 +290,7 @@ class Cosigning:
         self._env = env
         self._collector = new_collector()
         self._peers: dict[str, _WitnessState] = {}
+        self._backoff: Backoff[str] = Backoff(env.random, base_s=RETRY_MIN_S, pause_max_s=RETRY_MAX_S)
         self._woken = asyncio.Event()
         self._failure = jsonlog.LastingFault("cosigning.failed")
 
@@ -299,6 +298,7 @@ class Cosigning:
         """Forget the state of all witnesses, because the own log is a new log for them after a repair."""
         self._collector = self._new_collector()
         self._peers = {}
+        self._backoff.clear_all()
 
     def wake(self) -> None:
         """Wake the loop, because a checkpoint was published or a witness can be asked again."""
@@ -365,15 +365,14 @@ class Cosigning:
             peer.is_silent = isinstance(error, Unreachable)
         peer.is_busy = False
         self._note_delay(agency, answer)
+        size = pending.checkpoint.size
         if answer is None:
-            peer.done, peer.failures = pending.checkpoint.size, 0
+            peer.done = size
+            self._backoff.clear(agency)
         else:
-            peer.failures += 1
-            wait_s = min(RETRY_MAX_S, RETRY_MIN_S * 2 ** min(peer.failures - 1, 10))
-            wait_s = max(answer.after_s, wait_s * (0.5 + self._env.random.random() / 2))
-            peer.due = loop_time() + wait_s
-            size = pending.checkpoint.size
-            if peer.failures == TOLD_AT:
+            self._backoff.fail(agency, loop_time())
+            peer.due = max(self._backoff.due_at(agency), loop_time() + answer.after_s)
+            if self._backoff.failures(agency) == TOLD_AT:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
         self.wake()
 

@@ -17,7 +17,7 @@ from ledger.tlog.merkle import prove_consistency
 from ledger.tlog.note import NoteVerifier, SignatureLine, format_line, format_vkey, parse_note
 from ledger.tlog.policy import Policy, has_quorum
 from node.gossip.cosigning import TURNS_MAX, OtherSizeAnswer, RetryAnswer, format_add_checkpoint, read_answer
-from node.gossip.pull_schedule import loop_time
+from node.gossip.pull_schedule import Backoff, loop_time
 from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good, with_lines
 from node.replicas.published import PublishedFiles
@@ -31,8 +31,8 @@ ROUND_S = 1.0
 """Seconds between two looks at the published checkpoint. A witness is asked only about a new one."""
 ANSWER_S = 10.0
 """Seconds for a witness to answer. All are asked about the same checkpoint, so a round waits for each."""
-PAUSE_MAX_S = 300.0
-"""Longest pause for a witness that fails. The pause doubles with each failure."""
+PAUSE_MAX_S = 200.0
+"""Longest pause for a witness that fails. With jitter that is at most five minutes."""
 ANSWER_BYTES_MAX = 64 * 1024
 _UNKNOWN_LOG = (403, 404)
 """The statuses by which a witness says that it knows no such key, or no such log."""
@@ -49,8 +49,6 @@ class _Witness:
     cosigned: Checkpoint | None = None
     line: str = ""
     """The cosignature on ``cosigned``."""
-    pause_s: float = 0.0
-    due: float = 0.0
     failure: LedgerError | None = None
     logged: jsonlog.LastingFault = field(default_factory=lambda: jsonlog.LastingFault("witness.outside"))
 
@@ -75,6 +73,7 @@ class OutsideWitnesses:
         self._env = env
         self._witnesses: dict[tuple[str, str], _Witness] = {}
         """By origin and name of the witness."""
+        self._backoff: Backoff[tuple[str, str]] = Backoff(env.random, base_s=ROUND_S, pause_max_s=PAUSE_MAX_S)
 
     async def run(self) -> None:
         """Ask the witnesses until the task is cancelled."""
@@ -100,7 +99,8 @@ class OutsideWitnesses:
         due = [
             name
             for name, witness in witnesses.items()
-            if witness.cosigned != checkpoint and witness.due <= loop_time()
+            if witness.cosigned != checkpoint
+            and self._backoff.due_at((checkpoint.origin, name)) <= loop_time()
         ]
         await asyncio.gather(*(self._ask(name, witnesses[name], note, checkpoint) for name in due))
         self._witnessing.note_outside_failures(
@@ -134,8 +134,10 @@ class OutsideWitnesses:
         except LedgerError as error:
             witness.failure = error
         witness.logged.note(witness.failure and MissingData("{name}: {problem}", name, witness.failure))
-        witness.pause_s = 0.0 if witness.failure is None else min(PAUSE_MAX_S, 2 * witness.pause_s or ROUND_S)
-        witness.due = loop_time() + witness.pause_s
+        if witness.failure is None:
+            self._backoff.clear((checkpoint.origin, name))
+        else:
+            self._backoff.fail((checkpoint.origin, name), loop_time())
 
     async def _fetch_cosignature(
         self, name: str, witness: _Witness, note: bytes, checkpoint: Checkpoint

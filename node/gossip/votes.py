@@ -15,7 +15,7 @@ from node.directory.config import Config
 from node.directory.rosters import Rosters, read_stored_roster
 from node.gossip.gossip import Gossip
 from node.gossip.peer_client import PeerClient
-from node.gossip.pull_schedule import loop_time
+from node.gossip.pull_schedule import Backoff, loop_time
 from pledger.base import jsonlog
 from pledger.base.files import disk_errors
 from pledger.protocol.environment import Environment
@@ -23,8 +23,9 @@ from pledger.protocol.join_request import fetch_votes
 
 LOOK_S = 1.0
 """Seconds between two looks into the agency's directory."""
-PAUSE_MAX_S = 60.0
-"""Longest pause between two rounds. Votes may take days, and the last voter's node asks at once."""
+PAUSE_MAX_S = 40.0
+"""Longest pause between two rounds; with jitter a minute. Votes may take days, and the last voter's node asks
+at once."""
 ANSWER_S = 10.0
 """Seconds to wait for a node's votes. A silent node must not hold up the round."""
 
@@ -44,8 +45,8 @@ class VoteCollector:
         self._env = env
         self._ballot: Ballot | None = None
         self._file_stamp: tuple[int, int] | None = None
-        self._pause_s = LOOK_S
-        self._ask_at = 0.0
+        self._backoff: Backoff[bytes] = Backoff(env.random, base_s=2 * LOOK_S, pause_max_s=PAUSE_MAX_S)
+        """The pause between two rounds, by the hash of the draft."""
 
     @property
     def ballot(self) -> Ballot | None:
@@ -61,7 +62,8 @@ class VoteCollector:
             try:
                 await self._take_stored_rosters()
                 self._read_ballot()
-                if (ballot := self.ballot) is not None and loop_time() >= self._ask_at:
+                ballot = self.ballot
+                if ballot is not None and self._backoff.due_at(ballot.draft.hash) <= loop_time():
                     await self._collect(ballot)
                 failure.note(None)
             except LedgerError as error:
@@ -81,16 +83,14 @@ class VoteCollector:
         if stamp != self._file_stamp:
             self._ballot = load_ballot(self._config.directory, self._rosters)
             self._file_stamp = stamp
-            self._pause_s = LOOK_S
-            self._ask_at = 0.0
+            self._backoff.clear_all()
 
     async def _collect(self, ballot: Ballot) -> None:
         """Ask all other nodes for their votes, and install the draft once it is carried."""
         for raw in filter(None, await asyncio.gather(*map(self._ask, self._rosters.others))):
             ballot = await self._env.run_in_thread(ballot.with_votes, raw)
         self._ballot = ballot
-        self._pause_s = min(2 * self._pause_s, PAUSE_MAX_S)
-        self._ask_at = loop_time() + self._pause_s
+        self._backoff.fail(ballot.draft.hash, loop_time())
         self._read_ballot()  # the operator may have voted for another draft meanwhile
         if self.ballot is ballot and ballot.is_carried:
             await self._gossip.take_roster(ballot.draft.version, (ballot.draft.raw, ballot.signed_note))
