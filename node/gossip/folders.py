@@ -20,17 +20,15 @@ from typing import Any, TypeVar
 from ledger.errors import LedgerError, Malformed, MissingData, StoreError, VerificationError
 from ledger.log import layout
 from ledger.log.layout import LogPath, RosterPath, Source, read_file
-from ledger.log.state import ChainState
 from ledger.origin import Origin
 from ledger.verify.rosters import read_rosters
 from node.directory.config import Config
 from node.directory.rosters import Rosters, SignedRoster
-from node.gossip.fork_pulls import Ask, ForkPulls
-from node.replicas.replica import Replica, fetch_opening, pull, pull_certified
+from node.gossip.fork_pulls import Ask, ForkPulls, pull_to_end
+from node.replicas.replica import Replica, fetch_opening, pull_certified
 from node.replicas.replicas import Replicas
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
-from pledger.base.workers import verify_many
 from pledger.dossier.archive import listed_branches, listed_eras
 from pledger.dossier.sources import DirectorySource
 from pledger.protocol.environment import Environment
@@ -177,26 +175,15 @@ class FolderPulls:
     async def _pull_log(self, replica: Replica, ask: Ask) -> int:
         """Fetch the leaves of a log that this node does not have yet; return their number."""
 
-        def resume_point() -> tuple[ChainState, int]:
-            """Return the state of the copy, and the stored bytes of its newest bundle."""
-            current = (
+        def copy() -> Replica:
+            return (
                 self._replicas.replica_of(replica.origin) or replica
-            )  # another folder may have begun the same era
-            return current.state, current.held_bytes()
+            )  # another folder may have begun the era
 
-        new = 0
+        append_leaves = partial(self._replicas.append_leaves, replica.origin, begun=replica)
         with self._noting_pull_error(replica.origin):
-            while True:
-                state, held_bytes = await self._env.run_in_db_thread(resume_point)
-                pulled = await ask(partial(pull, state, held_bytes))
-                if pulled is None:
-                    break
-                new += await self._env.run_in_db_thread(
-                    self._replicas.append_leaves, replica.origin, pulled, verify_many, replica
-                )
-                if not pulled.leaves:
-                    break
-        return new
+            return await pull_to_end(ask, self._env.run_in_db_thread, copy, append_leaves)
+        return 0
 
     @contextlib.contextmanager
     def _noting_pull_error(self, origin: Origin) -> Iterator[None]:

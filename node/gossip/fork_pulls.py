@@ -8,17 +8,19 @@ evidence is false, the error counts against the node that sent the piece.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from ledger.crypto import VerifyMany
 from ledger.errors import Refused, VerificationError
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.state import ChainState
 from ledger.origin import Origin
 from node.replicas.forks import ForkPoint
-from node.replicas.replica import Replica, fetch_opening, pull
+from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
 from node.turns import RunInDbThread
@@ -167,16 +169,11 @@ class ForkPulls:
         self, ask: Ask, replica: Replica, append_leaves: Callable[..., int], branch: str
     ) -> bool:
         """Fetch the further leaves of a stored branch; return whether there were any."""
-        new = 0
-        for _ in range(PARTS_MAX):
-            if not await self._run_in_db_thread(self._replicas.forks.has_room, replica.origin):
-                break
-            state, held = await self._run_in_db_thread(_resume_point, replica)
-            pulled = await ask(lambda state=state, held=held: pull(state, held, branch=branch))  # type: ignore[misc]
-            count = await self._run_in_db_thread(append_leaves, pulled, verify_many) if pulled else 0
-            new += count
-            if not count:
-                break
+
+        def copy_with_room() -> Replica | None:
+            return replica if self._replicas.forks.has_room(replica.origin) else None
+
+        new = await pull_to_end(ask, self._run_in_db_thread, copy_with_room, append_leaves, branch, PARTS_MAX)
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
@@ -192,6 +189,40 @@ class ForkPulls:
         )
 
 
+async def pull_to_end(
+    ask: Ask,
+    run_in_db_thread: RunInDbThread,
+    copy: Callable[[], Replica | None],
+    append_leaves: Callable[[PulledLeaves, VerifyMany], int],
+    branch: str = MAIN,
+    parts_max: int = sys.maxsize,
+) -> int:
+    """Fetch and store leaves, part by part, until a copy stops growing; return the number of new leaves.
+
+    ``copy`` is asked before each part, and returns the copy to continue, or None to stop.
+    """
+
+    def resume_point() -> tuple[ChainState, int] | None:
+        """Return the state of the copy, and the stored bytes of its newest bundle."""
+        replica = copy()
+        return None if replica is None else (replica.state, replica.held_bytes())
+
+    new, size_before = 0, -1
+    for _ in range(parts_max):
+        point = await run_in_db_thread(resume_point)
+        if point is None:
+            break
+        state, held_bytes = point
+        if state.size == size_before:
+            break
+        size_before = state.size
+        pulled = await ask(partial(pull, state, held_bytes, branch=branch))
+        if pulled is None:
+            break
+        new += await run_in_db_thread(append_leaves, pulled, verify_many)
+    return new
+
+
 def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
     """Fetch another node's fork evidence about a log, or the unexplained checkpoints (leaves unknown)."""
     pieces: list[bytes] = []
@@ -202,8 +233,3 @@ def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
             break
         pieces.append(raw)
     return pieces
-
-
-def _resume_point(replica: Replica) -> tuple[ChainState, int]:
-    """Return where a fetch resumes: the copy's state, and the stored bytes of its newest bundle."""
-    return replica.state, replica.held_bytes()
