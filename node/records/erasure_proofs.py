@@ -21,7 +21,6 @@ from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_
 from ledger.records.rights import is_in_force, is_kept_by, may_hold
 from ledger.schema.vocabulary import Scope
 from node.records.read import RecordAccess
-from pledger.protocol.signed_request import PROOFS_ASKED_MAX, SignedRequest
 
 
 class _Reason(ListForm, frozen=True, kw_only=True):
@@ -56,15 +55,9 @@ class ErasureProofs:
         signed = confirmation.raw, confirmation.signature
         self._keep(withdrawal.pseudonym, _Reason(kinds=(withdrawal.kind,), confirmation=signed))
 
-    def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any] | None:
-        """Return the proofs about the portfolios that a request names; None for invalid arguments."""
-        match asked.arguments:
-            case {"pseudonyms": bytes(data), **rest} if (
-                not rest and len(data) <= PROOFS_ASKED_MAX * PSEUDONYM_BYTES
-            ):
-                pseudonyms = {data[at : at + PSEUDONYM_BYTES] for at in range(0, len(data), PSEUDONYM_BYTES)}
-            case _:
-                return None
+    def answer(self, asked: Envelope, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
+        """Return the proofs about the portfolios whose pseudonyms are ``joined`` in one byte string."""
+        pseudonyms = {joined[at : at + PSEUDONYM_BYTES] for at in range(0, len(joined), PSEUDONYM_BYTES)}
         scopes, proofs, told = self.access.admission().scopes_of(author), list[ErasureProof](), list[Record]()
         for pseudonym in sorted(pseudonyms):
             for reason in self._reasons_for(pseudonym, scopes):

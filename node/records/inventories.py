@@ -26,10 +26,10 @@ from ledger.proofs.inventory import sign_inventory
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
+from ledger.records.requests import Envelope
 from ledger.tlog.proof import parse_proof
 from node.records.read import RecordAccess
 from node.turns import Steps, listed
-from pledger.protocol.signed_request import SignedRequest
 
 
 class Inventories:
@@ -44,7 +44,7 @@ class Inventories:
         """Pseudonym to the records root of the signed inventory, for the state ``_at`` of the log."""
 
     def list_with_proofs(
-        self, asked: SignedRequest, pseudonym: bytes, day: int, is_shown: Callable[[Record], bool]
+        self, asked: Envelope, pseudonym: bytes, day: int, is_shown: Callable[[Record], bool]
     ) -> Steps[dict[str, Any]]:
         """Return a child's logged records, each with its proof, and a signed list of their hashes.
 
@@ -65,7 +65,7 @@ class Inventories:
         tree = self._access.sequencer.state.tree
         return tree.size, tree.root()
 
-    def _sign_inventory(self, asked: SignedRequest, pseudonym: bytes, hashes: list[bytes]) -> list[bytes]:
+    def _sign_inventory(self, asked: Envelope, pseudonym: bytes, hashes: list[bytes]) -> list[bytes]:
         """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:

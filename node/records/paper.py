@@ -18,7 +18,7 @@ from ledger.errors import Malformed, Refused, Violation
 from ledger.governance.authorization import Author, judge_author
 from ledger.records.access import Anybody
 from ledger.records.family import RequestedRecord
-from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
+from ledger.records.paper import DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value, slip_of
@@ -29,10 +29,9 @@ from node.contents.admission import MISFILED_ALIAS, misfiled_chain
 from node.record_store.datakeys import Random
 from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
-from node.records.links import TERMS, Links
+from node.records.links import Links
 from node.records.read import RecordAccess
 from pledger.protocol.environment import HOUR_MS
-from pledger.protocol.signed_request import SignedRequest
 
 WAITING_MAX = 256
 """Largest number of requests by a member of staff that wait for a colleague. Each answer about them decrypts
@@ -47,23 +46,6 @@ class PaperRequests:
 
     access: RecordAccess
 
-    def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any]:
-        """Carry out a clerk's request for a family: show an overview, find or confirm a colleague's request,
-        make a certificate's link, or enter a paper form. Return the answer, or raise `Refused`.
-        """
-        match asked.name, dict(asked.arguments):
-            case "family", {"pseudonym": bytes(pseudonym), **rest} if not rest:
-                return self._family_overview(asked, author, pseudonym, hour)
-            case "waiting", {"number": str(number), **rest} if not rest:
-                return self._find_unconfirmed(asked, author, number, hour)
-            case name, {"request": bytes(request), **rest} if name == CONFIRM and not rest:
-                return self._confirm(asked, author, request, hour)
-            case "certificate", {"pseudonym": bytes(pseudonym), "who": bytes(), **rest} if (
-                rest.keys() == TERMS
-            ):
-                return self._make_certificate_link(asked, author, pseudonym, hour)
-        return self._write_or_queue(asked, None, author, hour)
-
     def write_again(self, first: Envelope, second: Envelope | None, hour: int) -> None:
         """Write the record of a request that staff have sent again after a loss, unless the node has it.
 
@@ -76,9 +58,9 @@ class PaperRequests:
         if (first.name == "end_slip" and is_ended) or any(old.id == first.id for _, old in held.acts()):
             return
         author = clerk if second is None else self._staff(second.key, hour)
-        self._write_or_queue(first, second, author, hour, is_resent=True)
+        self.write_or_queue(first, second, author, hour, is_resent=True)
 
-    def _write_or_queue(
+    def write_or_queue(
         self, first: Envelope, second: Envelope | None, author: Author, hour: int, *, is_resent: bool = False
     ) -> dict[str, Any]:
         """Write the record that staff request for a family, or queue the request for a second signature.
@@ -157,7 +139,7 @@ class PaperRequests:
         is_lost = bodies.find(record.hash) is not None and bodies.state(record.hash) != "erased"
         return build(self.access.random) if is_lost else record
 
-    def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:
+    def confirm(self, asked: Envelope, author: Author, request: bytes, hour: int) -> dict[str, Any]:
         """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
         record that a colleague withdrew as being about the wrong pupil.
         """
@@ -166,7 +148,7 @@ class PaperRequests:
         if first is None:
             return self._destroy_misfiled(asked, author, request)
         self._portfolio(pseudonym_of(first), self._staff(first.key, hour), is_clerk=True)
-        return self._write_or_queue(first, asked, author, hour)
+        return self.write_or_queue(first, asked, author, hour)
 
     def _staff(self, key: bytes, hour: int) -> Author:
         """Return the member of staff who signed a request earlier; raise `Refused` if the right has ended."""
@@ -176,9 +158,7 @@ class PaperRequests:
             raise Refused((author,))
         return author
 
-    def _find_unconfirmed(
-        self, asked: SignedRequest, author: Author, number: str, hour: int
-    ) -> dict[str, Any]:
+    def find_unconfirmed(self, asked: Envelope, author: Author, number: str, hour: int) -> dict[str, Any]:
         """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
 
         A form that takes an act back comes with this act. If a colleague made the request, the family learns
@@ -217,7 +197,7 @@ class PaperRequests:
             raise _refused(_NOTHING_WAITS)
         return withdrawal, ended[0]
 
-    def _destroy_misfiled(self, asked: SignedRequest, author: Author, record_hash: bytes) -> dict[str, Any]:
+    def _destroy_misfiled(self, asked: Envelope, author: Author, record_hash: bytes) -> dict[str, Any]:
         """Destroy a record of the wrong child, which a colleague has withdrawn.
 
         On return nothing is left on disk.
@@ -235,9 +215,7 @@ class PaperRequests:
         self.access.bodies.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
 
-    def _family_overview(
-        self, asked: SignedRequest, author: Author, pseudonym: bytes, hour: int
-    ) -> dict[str, Any]:
+    def family_overview(self, asked: Envelope, author: Author, pseudonym: bytes, hour: int) -> dict[str, Any]:
         """Return a family's valid requests and access slips to a clerk, and record who asked.
 
         The recipients of shares are left out if a parent gave the consent with a slip.
@@ -264,8 +242,8 @@ class PaperRequests:
             "slips": [{"record": key.hash} | key_value(key, held) for key in keys],
         }
 
-    def _make_certificate_link(
-        self, asked: SignedRequest, author: Author, pseudonym: bytes, hour: int
+    def make_certificate_link(
+        self, asked: Envelope, author: Author, pseudonym: bytes, hour: int
     ) -> dict[str, Any]:
         """Store the link by which anybody can check a printed certificate, and record who asked."""
         self._portfolio(pseudonym, author, is_clerk=True)

@@ -27,12 +27,13 @@ from ledger.log.state import ChainState
 from ledger.records.access import Reader, Recipient
 from ledger.records.portfolio import Portfolio, consent_fault, portfolio_records
 from ledger.records.record import Record
+from ledger.records.requests import Envelope
 from ledger.records.rights import slip_ended_on
 from ledger.records.slip import share_mark
 from ledger.schema.vocabulary import Scope
 from node.contents.admission import SHARE_ALIAS
 from node.records.read import ACCESS, RecordAccess
-from pledger.protocol.signed_request import Query, SignedRequest
+from pledger.protocol.signed_request import Query
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +59,7 @@ class Shares:
         return [parse_scope(scope) for scope in query.scopes if scope_commitment(scope) in granted]
 
     def answer(
-        self, asked: SignedRequest, query: Query, scopes: Sequence[Scope], hour: int
+        self, asked: Envelope, query: Query, scopes: Sequence[Scope], hour: int
     ) -> dict[str, Any] | None:
         """Return the records that a family shares with the asker, or the day on which the consent ended.
 

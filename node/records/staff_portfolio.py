@@ -11,27 +11,23 @@ from typing import Any
 
 from ledger.governance.authorization import Author
 from ledger.records.access import Reader
-from ledger.records.record import PSEUDONYM_BYTES, Record
+from ledger.records.record import Record
+from ledger.records.requests import Envelope
 from ledger.records.rights import is_kept_by, is_person
 from ledger.schema.record_types import is_withdrawal, is_written_by_staff
 from ledger.schema.vocabulary import PURPOSES
 from node.records.read import ACCESS, RecordAccess
-from pledger.protocol.signed_request import SignedRequest
 
 
 def show_portfolio(
-    access: RecordAccess, asked: SignedRequest, author: Author, hour: int
+    access: RecordAccess, asked: Envelope, author: Author, pseudonym: bytes, hour: int
 ) -> dict[str, Any] | None:
-    """Return the live records that ``author`` may read in the portfolio that the request names.
+    """Return the live records that ``author`` may read in a pupil's portfolio.
 
-    On return the access record is safe on disk. Return None for invalid arguments, for an unknown pupil, and
-    for a portfolio of another school, unless the author's issuer has results there.
+    On return the access record is safe on disk. Return None for an unknown pupil, and for a portfolio of
+    another school, unless the author's issuer has results there.
     """
-    match asked.arguments:
-        case {"pseudonym": bytes(pseudonym), **rest} if not rest and len(pseudonym) == PSEUDONYM_BYTES:
-            scopes = list(filter(is_person, access.admission().scopes_of(author)))
-        case _:
-            return None
+    scopes = list(filter(is_person, access.admission().scopes_of(author)))
     keeping = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
     near = [*keeping, *(scope for scope in scopes if scope.is_issuer)]
     if not near:  # another school's portfolio: do not read it, and do not tell its family who asked

@@ -10,7 +10,7 @@ import pytest
 from ledger.records.record import Record
 from node.records import news_cursor
 from node.records.read import RecordAccess
-from node.records.requests import RequestRouter
+from node.records.staff_questions import StaffQuestions
 from pledger.protocol import signed_request
 from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
 from tests.support.agencies import mark
@@ -38,7 +38,7 @@ class Listener:
         return record
 
     def hear(self, now_ms: int = NOW_MS) -> PortfolioNews:
-        person, answer = Person(self.school.agency, self.school.node, self.name, now_ms), RequestRouter._news
+        person, answer = Person(self.school.agency, self.school.node, self.name, now_ms), StaffQuestions.news
         self.asked = []
 
         def noted(router, author, news, day):
@@ -46,7 +46,7 @@ class Listener:
             return answer(router, author, news, day)
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(RequestRouter, "_news", noted)
+            patch.setattr(StaffQuestions, "news", noted)
             asker = replace(person.asker(), now_ms=now_ms)
             heard = person.run(ask_news(self.entries, self.pseudonyms, asker, self.cursor))
         assert isinstance(heard, PortfolioNews), heard

@@ -7,7 +7,7 @@ from itertools import product
 import pytest
 
 from ledger.errors import StoreError
-from node.records.requests import RequestRouter
+from node.records.staff_questions import StaffQuestions
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.lying_node import lying_node
 from tests.support.office_client import unlocked_office
@@ -46,7 +46,7 @@ def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
 
     with unlocked_office(clerk.home) as office:
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(RequestRouter, "_destroyed", fail)
+            patch.setattr(StaffQuestions, "_destroyed", fail)
             clerk.type("outbox", "send")
         assert "could not be fetched since" in office.get("classes")
         clerk.type("outbox", "send")

@@ -20,7 +20,7 @@ from ledger.records.slip import family_key, slip_key
 from node.record_store.records import BodyStore
 from node.records.erasure_proofs import ErasureProofs
 from node.records.read import RecordAccess
-from node.records.requests import RequestRouter
+from node.records.staff_questions import StaffQuestions
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
 from pledger.workspace.store.hidden import PROOFS
@@ -264,7 +264,7 @@ def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk,
     expired = {mark_of(clerk, "4"), mark_of(clerk, "5")}
     clock.later(5 * 366)
     with lying_node(*expired) as patch:
-        answers = calls_of(patch, RequestRouter, "_destroyed")
+        answers = calls_of(patch, StaffQuestions, "_destroyed")
         assert "last day is over: 2" in news(clerk)
         clock.later(DAYS_HIDDEN - 1)
         news(clerk)
@@ -377,7 +377,7 @@ def test_a_command_says_that_news_or_proofs_did_not_arrive(clerk: Clerk, failing
 
     with lying_node(mark_of(clerk, "5")):
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(ErasureProofs if failing == "answer" else RequestRouter, failing, fail)
+            patch.setattr(ErasureProofs if failing == "answer" else StaffQuestions, failing, fail)
             assert "could not be fetched" in news(clerk)
         said = news(clerk)
         assert "could not be fetched" not in said and UNPROVEN in said

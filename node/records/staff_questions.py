@@ -1,0 +1,212 @@
+"""Answers the questions with which a workspace keeps in step: checks of records, news, rights and keys."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from dataclasses import asdict, dataclass, replace
+from functools import cache
+from typing import Any
+
+from ledger.days import day_of
+from ledger.errors import Refused, Violation
+from ledger.governance.authorization import Author, judge_author, last_day_without_gap, valid_grants
+from ledger.governance.events import parse_scope
+from ledger.records.record import Record
+from ledger.records.requests import Envelope
+from ledger.records.rights import mark_of
+from ledger.rules import violation
+from ledger.schema.record_types import is_withdrawal
+from ledger.schema.vocabulary import MISFILED
+from ledger.sentence import Sentence, pack
+from node.contents.admission import opened_scopes
+from node.records.disputes import Dispute, Disputes
+from node.records.news_cursor import NewsCursors
+from node.records.read import RecordAccess, may_read_own
+from pledger.protocol.signed_request import (
+    NewsQuestion,
+    Word,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StaffQuestions:
+    """Answers a member of staff whose grant was checked."""
+
+    access: RecordAccess
+    disputes: Disputes
+
+    def own_scopes(self, author: Author) -> dict[str, Any]:
+        """Return the openings of an author's grants, and the registered names of their schools."""
+        openings = list(filter(None, (self.access.bodies.scope(grant.scope) for grant in author.grants)))
+        units = sorted({parse_scope(opening).unit for opening in openings})
+        named = [asdict(self.access.organisations.of_unit(unit)) for unit in units]
+        return {"scopes": openings, "organisations": named}
+
+    def news(self, author: Author, news: NewsQuestion, day: int) -> dict[str, Any]:
+        """Answer a question for news, and name the school's other entries about which there are news."""
+        disputes, asked = self._disputes(author, news), set(news.entries)
+        cursors = NewsCursors(access=self.access, author=author, day=day)
+        changed = None
+        if (erased := cursors.erased_since(news.since)) is not None:
+            entries = set(self.access.bodies.entries_of(set(erased)).values())
+            changed = {
+                *self._entries_of_school(author, list(entries)),
+                *(entry_id for entry_id, _ in disputes),
+            }
+        return {
+            "destroyed": b"".join(self._destroyed(author, news)),
+            "disputed": sorted(
+                [
+                    record.hash,
+                    objection.fields.get("right", ""),
+                    objection.fields["date"],
+                    objection.fields.get("wrong_field", ""),
+                ]
+                for entry_id, (record, objection) in disputes
+                if entry_id in asked
+            ),
+            "hidden": b"".join(self.access.hidden(author, day_of(day))),
+            "declined": b"".join(self.access.declined(author, news.pseudonyms)),
+            "cursor": cursors.current(),
+            "changed": None if changed is None else b"".join(sorted(changed)),
+        }
+
+    def _destroyed(self, author: Author, news: NewsQuestion) -> list[bytes]:
+        """Return the hashes of the erased records in the entries that a school asks about."""
+        bodies = self.access.bodies
+        entries = self._entries_of_school(author, bodies.with_lost_bodies(news.entries))
+        return [name for entry_id in entries for name in bodies.destroyed_of(entry_id)]
+
+    def _disputes(self, author: Author, news: NewsQuestion) -> list[tuple[bytes, Dispute]]:
+        """Return the disputes of the school's records that ``author`` may read, each with the id of its
+        entry.
+
+        So staff who signed a pupil's award do not learn of an objection to a mark.
+        """
+        scopes, record_schema = opened_scopes(self.access.bodies, author), self.access.contents.record_schema
+        marks = {mark_of(scope.unit) for scope in scopes}
+        if any(scope.is_issuer for scope in scopes):  # an issuer writes in the portfolios of other schools
+            marks.update(news.schools)
+        disputes = [
+            dispute
+            for dispute in self.disputes.at_schools(self.access, marks)
+            if may_read_own(record_schema, dispute.record, scopes)
+        ]
+        entry_of = self.access.bodies.entries_of({dispute.target for dispute in disputes})
+        own = set(self._entries_of_school(author, list(set(entry_of.values()))))
+        return [
+            (entry_of[dispute.target], dispute) for dispute in disputes if entry_of.get(dispute.target) in own
+        ]
+
+    def colleague_keys(self, author: Author, day: int) -> list[list[Any]]:
+        """List the staff keys with a valid right at the author's schools or issuers; see `StaffKey`."""
+        state, bodies = self.access.sequencer.state, self.access.bodies
+        units = {scope.unit for scope in opened_scopes(bodies, author)}
+        rows = []
+        for key in self.access.grants.keys_at(units, state.authority, bodies):
+            holder = judge_author(state.authority, key, day=day, index=state.size)
+            if not isinstance(holder, Author):
+                continue
+            grants = (placed.grant for placed in valid_grants(state.authority, key))
+            opened = [
+                (grant, parse_scope(opening))
+                for grant in grants
+                if grant.valid_until >= day and (opening := bodies.scope(grant.scope))
+            ]
+            for grant, scope in opened:
+                if scope.unit in units and grant in holder.grants:
+                    at_unit = (other for other, its_scope in opened if its_scope.unit == scope.unit)
+                    days = grant.valid_until, last_day_without_gap(at_unit, day)
+                    rows.append([key, scope.role, scope.unit, list(scope.kinds), *days])
+        return rows
+
+    def _entries_of_school(self, author: Author, entries: Sequence[bytes]) -> list[bytes]:
+        """Return the ids of the ``entries`` signed by ``author`` or by a colleague at the same
+        school.
+
+        Colleagues have copies of each other's entries. A key still counts after it was lost or revoked.
+        """
+        bodies, grants = self.access.bodies, self.access.sequencer.state.authority.grants
+        units = {scope.unit for scope in opened_scopes(bodies, author)}
+
+        @cache
+        def is_of_school(key: bytes) -> bool:
+            """Return whether a key is the author's, or ever had a right at a school of the author."""
+            openings = filter(None, (bodies.scope(placed.grant.scope) for placed in grants.get(key, ())))
+            return key == author.key or any(parse_scope(opening).unit in units for opening in openings)
+
+        leaves = ((entry_id, self.access.sequencer.leaf_of(entry_id)) for entry_id in entries)
+        return [entry_id for entry_id, leaf in leaves if leaf and is_of_school(leaf.header.author)]
+
+    def check_records(
+        self, asked: Envelope, records: Sequence[Record], author: Author, hour: int
+    ) -> list[list[Any]]:
+        """Judge unsigned records in a dry run; return a row for each that is known, conflicting or refused.
+
+        A row is ``[number, word, rule, text, existing, since]``.
+
+        This is the verdict that the node would give if the records were posted now. If the asker learns of
+        facts that somebody else has recorded, the families are told first.
+        """
+        record_schema, day = self.access.contents.record_schema, hour // 24
+        roster = self.access.sequencer.state.authority.roster
+        if roster is not None and roster.last_write_day is not None and day > roster.last_write_day:
+            raise Refused(
+                (
+                    violation(
+                        "entry.last_write_day",
+                        Sentence("the ledger ended on {day}", day_of(roster.last_write_day)),
+                    ),
+                )
+            )
+        admission = self.access.admission()
+        judged = admission.judge_each(records, author, record_schema, day)
+        verdicts = {record.hash: _verdict(breaches) for record, breaches in judged if breaches}
+        free = [record for record, breaches in judged if not breaches]
+        for name, ended in admission.earlier_endings(free, author, record_schema).items():
+            verdicts[name] = ["withdrawn", None, _end_reason(ended), ended and ended.hash]
+        existing = self.access.leaves_of({verdict[3] for verdict in verdicts.values() if verdict[3]})
+        others = {name for name, leaf in existing.items() if leaf is None or leaf.header.author != asked.key}
+        confirmed, withheld = list[Record](), self.access.withheld_from(author, others)
+        for record, breaches in judged:
+            if verdict := verdicts.get(record.hash):
+                leaf = existing.get(verdict[3])
+                if verdict[0] != "refused" and (leaf is None or leaf.header.author != asked.key):
+                    confirmed.append(record)
+                if verdict[3] in withheld:
+                    leaf, told = None, [without_answer(breach, withheld) for breach in breaches]
+                    verdict[:] = _verdict(told) if told else verdict
+                verdict[3] = verdict[3] if leaf else None  # None for a record of this question
+                verdict.append(leaf and [leaf.header.author, leaf.received_hour])
+        self.access.note_confirmed(asked, author, confirmed, hour)
+        return [
+            [number, *verdicts[record.hash]]
+            for number, record in enumerate(records)
+            if record.hash in verdicts
+        ]
+
+
+def without_answer(breach: Violation, withheld: Container[bytes]) -> Violation:
+    """Return a violation that neither names a ``withheld`` record nor says whether the contents are equal."""
+    if breach.existing not in withheld:
+        return breach
+    text = Sentence("a colleague has recorded this already: ask the school office if it has to be corrected")
+    return replace(breach, detail=text, existing=None, is_equal=None)
+
+
+def _verdict(breaches: Sequence[Violation]) -> list[Any]:
+    """Sum up a record's violations as ``[refused/recorded/conflict, rule, text, existing record]``."""
+    refusals = [breach for breach in breaches if breach.is_equal is None]
+    first = refusals[0] if refusals else breaches[0]
+    word: Word = "refused" if refusals else "recorded" if first.is_equal else "conflict"
+    return [word, first.rule.name, pack(first.detail), first.existing]
+
+
+def _end_reason(ended: Record | None) -> str:
+    """Return why an earlier record ended: the reason code of its withdrawal, or "corrected".
+
+    ``ended`` is None if the fact was recorded for the wrong pupil.
+    """
+    if ended is None:
+        return MISFILED
+    return str(ended.fields["reason_code"]) if is_withdrawal(ended.fields) else "corrected"
