@@ -20,6 +20,7 @@ from functools import cached_property, partial
 from itertools import cycle, product
 from pathlib import Path
 
+from pledger.workspace.catch_up import catch_up
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient
@@ -68,7 +69,7 @@ class RunningSchool:
     def idle_round(self) -> float:
         """Ask the node what an open office asks once a minute."""
         with at_work(self._clerk) as session:
-            return _spent_s(self._node_pid, lambda: (session.look_after(), session.colleagues()))
+            return _spent_s(self._node_pid, lambda: catch_up(session, "receipts", "rights"))
 
     def unlock(self) -> float:
         with ExitStack() as stack:

@@ -18,6 +18,7 @@ from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import school_year
 from node.records.retention import Retention
 from pledger.drafts.curricula import curricula
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import sign_records
@@ -115,7 +116,7 @@ def _record(
         labels = [f"{file} row {2 + row}" for row in range(len(records))]
         entries += sign_records(records, labels, session.author())
     session.store_entries(entries, named)
-    delivery = session.send()
+    delivery = catch_up(session, "send").delivery
     assert not session.outbox.waiting(with_refused=True), (delivery.stopped, delivery.outcomes[:1])
     return [entry.entry_id for entry in entries]
 

@@ -14,8 +14,7 @@ from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.spoken import spoken
 from pledger.workspace.reports.view import WorkspaceView
-from pledger.workspace.sync.erasures import Case
-from pledger.workspace.sync.session import erasures_of
+from pledger.workspace.sync.erasures import Case, erasures_of
 
 routes = Routes()
 

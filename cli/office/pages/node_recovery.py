@@ -13,8 +13,15 @@ from ledger.days import day_number, day_of
 from ledger.records.requests import slip_number
 from pledger.i18n import say
 from pledger.protocol.restore import SlipList
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.reports.view import WorkspaceView
-from pledger.workspace.sync.node_recovery import LOSS_REPORT, UNRECORDED_PUPILS, ask_slips, confirm_slips
+from pledger.workspace.sync.node_recovery import (
+    LOSS_REPORT,
+    UNRECORDED_PUPILS,
+    ask_slips,
+    confirm_slips,
+    fetch_losses,
+)
 
 routes = Routes()
 DAYS_UNRECORDED = 30
@@ -50,7 +57,7 @@ def show_slips(office: Office, request: PageRequest) -> Job:
     """Fetch and show the school's slips that the node takes to be in force."""
     view = office.view()
     session = yield say("Asking the server")
-    session.look_after()
+    catch_up(session, "receipts")
     listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
     rows = [(*_pupils(view, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
     return page(
@@ -66,5 +73,5 @@ def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
         message = Message(say("Now a colleague has to confirm the same list."), "wait")
     else:
         message = Message(say("The families' slips, shares and links work again."))
-    session.fetch_losses()
+    fetch_losses(session)
     return GoTo("classes", message)

@@ -27,7 +27,8 @@ from ledger.sentence import pack
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, UnreadableSource, Usage
 from pledger.imports.account import Account
-from pledger.workspace.colleagues.catch_up import catch_up, exchange_with_colleagues
+from pledger.workspace.catch_up import catch_up_or_raise
+from pledger.workspace.colleagues.exchange import exchange_with_colleagues
 from pledger.workspace.feed.source import FeedSource, SourceRows, read_source
 from pledger.workspace.recording.checks import DOUBTS, FACT_WITHDRAWN
 from pledger.workspace.recording.corrections import (
@@ -84,7 +85,7 @@ def run_feed(
     and the list stays as it is. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a
     key that is no feed's. Nothing is signed then.
     """
-    catch_up(session)
+    catch_up_or_raise(session, "receipts")
     if not any(one.key == session.signer.public_key and one.role == FEED for one in session.colleagues()):
         raise Usage("this key has no rights as a feed: the registrar types pledger admit CODE --role feed")
     now_ms = int(session.now().timestamp() * 1000)

@@ -26,6 +26,7 @@ from pledger.errors import CellProblem, ExistingRecord, ListRefused, Undone
 from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from pledger.protocol.signed_request import CheckVerdict, Word
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
 from pledger.workspace.recording.submit import Recording, record_drafts, rule_problem
 from pledger.workspace.store.history import live_in
@@ -302,10 +303,7 @@ def send_first(session: Session) -> bool:
     The node needs them for correct verdicts on new records.
     """
     try:
-        if not session.outbox.waiting():
-            session.check_alone()
-            return True
-        delivery = session.send()
+        delivery = catch_up(session, "send").delivery
     except Undone as error:
         session.screen.tell(News(code="node.not_asked", detail=str(error)))
         return False

@@ -11,10 +11,12 @@ from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row
 from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+from pledger.workspace.sync.receipts import ProvenPlace, fetch_place
 from pledger.workspace.sync.session import Session
 
 
@@ -97,7 +99,7 @@ def record_drafts(
     register does not have yet.
     """
     if drafts and not offline:
-        session.check_alone()
+        catch_up(session)
     pupils_before = session.register.pupils
     session.settle(settled)
     entries = session.sign(drafts, records)
@@ -116,7 +118,7 @@ def deliver(
 ) -> Recording:
     """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
     ``entries``."""
-    delivery = None if offline or not entries else session.send()
+    delivery = None if offline or not entries else catch_up(session, "send").delivery
     if delivery is not None:
         session.screen.tell(*delivery.news(besides=entries))
     return recording_of(entries, delivery, drafts)
@@ -139,6 +141,24 @@ def recording_of(
         key=lambda refusal: refusal.row or 0,
     )
     return Recording(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+
+
+def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tuple[bytes, ProvenPlace]:
+    """Return the id of a record's entry, and the place that its receipt proves.
+
+    ``entry_id`` is the entry in which the record was first signed. A waiting entry is signed again if the
+    node has some of its records already. Raises `ListRefused` if the node has refused the entry, and
+    `Unreachable` without the node.
+    """
+    for stored in session.outbox.about([record_hash.hex()]):
+        if any(record.hash == record_hash for record in stored.records):
+            entry_id = stored.entry_id
+            if stored.state == "refused":
+                rule, _, text = stored.reason.partition(": ")
+                raise ListRefused([CellProblem(file=stored.label_of(record_hash), text=text, code=rule)])
+    cards = session.require_cards()
+    with session.client() as client:
+        return entry_id, client.run(fetch_place(entry_id, cards))
 
 
 def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ledger.records.record import Record
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, ListRefused
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.checks import DOUBTS
 from pledger.workspace.recording.plan import make_plan
@@ -55,7 +56,7 @@ def check_typed(
 
 def record_typed(session: Session, records: Sequence[Record], title: str) -> Recording:
     """Sign and send new records and corrections of values together, so that all are recorded or none."""
-    session.check_alone()
+    catch_up(session)
     entries = sign_records(records, [title] * len(records), session.author())
     session.store_entries(entries)
     return deliver(session, entries, offline=False)

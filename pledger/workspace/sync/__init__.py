@@ -1,1 +1,1 @@
-"""Keeps the workspace in step with the agency's node."""
+"""The session, and the steps by which ``catch_up`` keeps the workspace in step with its node."""

@@ -6,15 +6,9 @@ command leaves an empty file instead, and the next command that shows receipts f
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from pledger.base.files import remove_files, replace_file
-from pledger.protocol.messages import ProblemAnswer, Unreachable
-
-if TYPE_CHECKING:
-    from pledger.workspace.sync.session import Session
+from pledger.base.files import replace_file
 
 DUE_FILE = "receipts.due"
 
@@ -22,16 +16,3 @@ DUE_FILE = "receipts.due"
 def note_certified(home: Path) -> None:
     """Note that the node has certified receipts which the outbox of the workspace ``home`` may lack."""
     replace_file(home / DUE_FILE, b"")
-
-
-def fetch_due_receipts(session: Session) -> bool:
-    """Store the receipts that `note_certified` has announced; return False if some are still due."""
-    due = session.workspace.home / DUE_FILE
-    if not due.exists():
-        return True
-    with suppress(Unreachable, ProblemAnswer):
-        renewal = session.look_after()
-        session.screen.tell(*renewal.news())
-        if renewal.is_complete:
-            remove_files(due)
-    return not due.exists()

@@ -44,6 +44,7 @@ from pledger.workspace.store.hidden import (
     Verdict,
 )
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
+from pledger.workspace.sync.session import Session
 
 CASE_DIGITS = 12
 """Hex digits of a case's name: unique among a million cases."""
@@ -385,3 +386,14 @@ def _versions(held: _Held, found: Mapping[bytes, _Held]) -> list[_Held]:
     while (earlier := found.get(versions[-1].record.supersedes or b"")) is not None:
         versions.append(earlier)
     return versions
+
+
+def erasures_of(session: Session) -> Erasures:
+    """Return the part that hides and destroys the session's copies of records."""
+    now_ms = int(session.now().timestamp() * 1000)
+    return Erasures(
+        store=session.store,
+        outboxes=(session.outbox, session.shared),
+        record_schema=session.record_schema,
+        now_ms=now_ms,
+    )

@@ -8,17 +8,25 @@ wait until the node has them all again (`node.records.restore`). The proofs of f
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ledger import codec
+from ledger.days import day_of
+from ledger.errors import Malformed, VerificationError
 from ledger.records.erasure import ErasureProof
 from ledger.records.paper import pseudonym_of
 from ledger.records.requests import Envelope
-from pledger.protocol.messages import ProblemAnswer, Procedure, is_refusal
+from pledger.news import News
+from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_refusal
 from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
 from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.hidden import PROOFS
+from pledger.workspace.sync.family_news import news_about
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
+from pledger.workspace.sync.session import Session
 
 REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
 """The requests that this key has signed or confirmed, by the id of what this key has signed."""
@@ -49,6 +57,40 @@ def ask_and_keep(
         if is_refusal(answer.problem.status):
             REQUESTS.remove(store, [request.id])
         raise
+
+
+def fetch_losses(session: Session) -> LossReport:
+    """Ask whether the node has lost data; store and return its report, or without an answer the last one."""
+    with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
+        report = session.ask(ask_losses, LOOK_TIMEOUT_S)
+        if report != LOSS_REPORT.read(session.store):
+            LOSS_REPORT.write(session.store, report)
+    return LOSS_REPORT.read(session.store)
+
+
+def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> bool:
+    """Send a restored node all that this key has signed for families, and the proofs of erasures.
+
+    If the node ``has_all_entries`` again, tell the node that this is all. Returns False after an error; the
+    next command then begins again.
+    """
+    try:
+        groups = kept_requests(session.store)
+        unrecorded = [pseudonym for group in groups for pseudonym in session.ask(partial(resend, group))]
+        for proof in kept_proofs(session.store):
+            session.ask(partial(resend_proof, proof))
+        if has_all_entries:
+            session.ask(partial(say_resent, report))
+    except (Unreachable, ProblemAnswer, Malformed, VerificationError):
+        return False
+    if groups:
+        session.screen.tell(News(code="node.restored", found=day_of(report.day).isoformat()))
+    if unrecorded:
+        pupils = map(session.register.with_pupil, dict.fromkeys(unrecorded))
+        session.screen.tell(news_about("node.unrecorded", list(pupils)))
+        UNRECORDED_PUPILS.put(session.store, {report.loss: tuple(dict.fromkeys(unrecorded))})
+    fetch_losses(session)  # the office shows what the school still waits for
+    return True
 
 
 def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:

@@ -11,10 +11,14 @@ from datetime import date
 from ledger.days import day_of
 from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.session import Session
 
 WARNING_DAYS = 30
 """Days before the end of a right from which staff and registrar are warned."""
+
+_WITHOUT_RIGHTS = ("author.unknown", "author.early", "author.late")
+"""Rules that refuse an entry only until the registrar has granted the key."""
 
 _OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
 
@@ -24,12 +28,22 @@ def read_own_rights(store: SealedStore) -> tuple[StaffKey, ...]:
     return _OWN_RIGHTS.read(store)
 
 
-def note_own_rights(session: Session, keys: Iterable[StaffKey]) -> None:
-    """Store the own rights among the node's ``keys``. Ended rights stay, so that a page can name the day."""
-    own_key, unit = session.signer.public_key, session.workspace.settings.unit
+def fetch_rights(session: Session) -> list[StaffKey]:
+    """Return `Session.colleagues`, and store the own rights among them.
+
+    Ended rights stay, so that a page can name the day.
+    """
+    keys, own_key, unit = session.colleagues(), session.signer.public_key, session.workspace.settings.unit
     rights = tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
     if rights and rights != read_own_rights(session.store):
         _OWN_RIGHTS.write(session.store, rights)
+    return keys
+
+
+def refused_for_rights(outbox: Outbox) -> list[OutboxEntry]:
+    """Return the entries that the node has refused only because the key had no rights."""
+    entries = outbox.waiting(with_refused=True)
+    return [stored for stored in entries if stored.reason.partition(":")[0] in _WITHOUT_RIGHTS]
 
 
 def last_day_of(rights: Iterable[StaffKey]) -> date | None:

@@ -10,6 +10,7 @@ import pytest
 from cli.office.pages import slips
 from ledger.records.requests import number_of
 from ledger.records.slip import slip_key
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.families.forms import family_of
 from pledger.workspace.families.slips import OPENED
 from tests.support.clerks import RESULTS, Clerk, colleague_of, give_names
@@ -53,7 +54,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
         assert "Record nothing that no law requires." in text
         assert "In force since" in office.press("Sign")
     with at_work(colleague) as session:
-        session.send()
+        catch_up(session, "send")
     with unlocked_office(colleague.home) as office:
         assert "the family wants nothing recorded" in open_alena(office)
         office.get("import")

@@ -13,12 +13,14 @@ import pytest
 
 from ledger.errors import Malformed
 from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
+from pledger.protocol.messages import Unreachable
 from pledger.workspace.backup.file import BackupReader
 from pledger.workspace.pupils.privacy_notice import ModelNotice
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.outbox import Outbox
-from pledger.workspace.sync.erasures import cases_in
-from pledger.workspace.sync.session import Session, erasures_of
+from pledger.workspace.sync import family_news
+from pledger.workspace.sync.erasures import cases_in, erasures_of
+from pledger.workspace.sync.family_news import fetch_family_news
 from tests.support.agencies import Nodes
 from tests.support.clerks import (
     RESULTS,
@@ -136,10 +138,10 @@ def test_an_erasure_that_the_damaged_file_knew_applies_to_the_backup(
     backup = back_up(clerk, stick)
     erase_fives(clerk, nodes)
     with at_work(clerk) as session:
-        session.fetch_family_news()
+        fetch_family_news(session)
         [case] = cases_in(HIDDEN.read(session.store))
         erasures_of(session).destroy([case])
-        session.fetch_family_news()
+        fetch_family_news(session)
     with clerk.store.writing() as database:
         database.execute("UPDATE entries SET sealed = x'00'")
     clerk.type("staff", "restore", backup)
@@ -243,7 +245,11 @@ def test_without_news_of_erasures_nothing_is_saved_or_put_back(
     clerk: Clerk, stick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = back_up(clerk, stick)
-    monkeypatch.setattr(Session, "fetch_family_news", lambda _: False)
+
+    def lose_connection(*_: object) -> None:
+        raise Unreachable("no answer from the node")
+
+    monkeypatch.setattr(family_news, "ask_news", lose_connection)
     assert "no backup was made" in clerk.type("staff", "backup", stick, code=None).stderr
     shutil.rmtree(clerk.home)
     assert "Nothing was put back" in clerk.type("staff", "restore", backup, code=None).stderr

@@ -11,6 +11,7 @@ import pytest
 
 from ledger.errors import LedgerError, VerificationError
 from ledger.records.record import Record
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import (
     KEPT_DAYS,
     add_colleague,
@@ -54,7 +55,7 @@ def look(*clerks: Clerk) -> int:
     """Let each clerk's office look into the folder in turn; return how many entries the last clerk took."""
     for clerk in clerks:
         with at_work(clerk) as session:
-            session.check_alone()
+            catch_up(session)
             taken = exchange(session)
     return taken
 

@@ -25,7 +25,7 @@ from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
 from pledger.workspace.store.hidden import PROOFS
 from pledger.workspace.store.outbox import refused
-from pledger.workspace.sync.session import erasures_of
+from pledger.workspace.sync.erasures import erasures_of
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, exchange, grant, live_records, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
