@@ -1,13 +1,17 @@
-"""Signs, stores and sends records, and returns the outcomes."""
+"""Signs, stores and sends records, and returns the outcomes.
+
+Lists, typed records and corrections all go through `sign_entries` and `submit_entries`.
+"""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError
 from ledger.records.record import Record
-from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row, make_records
 from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
@@ -15,7 +19,7 @@ from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
-from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition, sign_records
 from pledger.workspace.sync.receipts import ProvenPlace, fetch_place
 from pledger.workspace.sync.session import Session
 
@@ -98,13 +102,11 @@ def record_drafts(
     classes that records do not contain. ``settled`` are changes from records in the ledger that the class
     register does not have yet.
     """
-    if drafts and not offline:
-        catch_up(session)
+    records = make_records(drafts, os.urandom) if records is None else records
+    entries = sign_entries(session, records, [draft.label for draft in drafts], offline=offline)
     pupils_before = session.register.pupils
     session.settle(settled)
-    entries = session.sign(drafts, records)
-    session.store_entries(entries, named)
-    recording = deliver(session, entries, drafts, offline=offline)
+    recording = submit_entries(session, entries, drafts, named=named, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left
         for local_id, pupil in session.register.pupils.items()
@@ -113,14 +115,37 @@ def record_drafts(
     return replace(recording, pupils_left=left_count)
 
 
-def deliver(
-    session: Session, entries: Sequence[OutboxEntry], drafts: Sequence[Draft] = (), *, offline: bool
+def sign_entries(
+    session: Session, records: Sequence[Record], labels: Sequence[str], *, offline: bool
+) -> list[OutboxEntry]:
+    """Sign new records or corrections, and return the entries for `submit_entries`.
+
+    ``labels`` are the sources of the records. Raises `OtherWorkspace` in a copied workspace, unless
+    ``offline``.
+    """
+    if not records:
+        return []
+    if not offline:
+        catch_up(session)
+    with session.screen.progress() as progress:
+        return sign_records(records, labels, session.author(), progress)
+
+
+def submit_entries(
+    session: Session,
+    entries: Sequence[OutboxEntry],
+    drafts: Sequence[Draft] = (),
+    *,
+    named: PupilNames = NOBODY,
+    offline: bool,
 ) -> Recording:
-    """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
+    """Store signed entries, send all waiting entries unless ``offline``, and return the result for
     ``entries``."""
-    delivery = None if offline or not entries else catch_up(session, "send").delivery
-    if delivery is not None:
-        session.screen.tell(*delivery.news(besides=entries))
+    session.store_entries(entries, named)
+    if offline or not entries:
+        return recording_of(entries, None, drafts)
+    delivery = catch_up(session, "send").delivery
+    session.screen.tell(*delivery.news(besides=entries))
     return recording_of(entries, delivery, drafts)
 
 

@@ -8,12 +8,10 @@ from dataclasses import dataclass
 from ledger.records.record import Record
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, ListRefused
-from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.checks import DOUBTS
 from pledger.workspace.recording.plan import make_plan
-from pledger.workspace.recording.submit import Recording, deliver, typed_draft
-from pledger.workspace.sync.delivery import sign_records
+from pledger.workspace.recording.submit import Recording, sign_entries, submit_entries, typed_draft
 from pledger.workspace.sync.session import Session
 
 
@@ -56,7 +54,5 @@ def check_typed(
 
 def record_typed(session: Session, records: Sequence[Record], title: str) -> Recording:
     """Sign and send new records and corrections of values together, so that all are recorded or none."""
-    catch_up(session)
-    entries = sign_records(records, [title] * len(records), session.author())
-    session.store_entries(entries)
-    return deliver(session, entries, offline=False)
+    entries = sign_entries(session, records, [title] * len(records), offline=False)
+    return submit_entries(session, entries, offline=False)
