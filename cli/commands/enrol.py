@@ -28,7 +28,7 @@ from pledger.workspace.pupils.enrolment import Enrolment, ShownNotice, record_en
 from pledger.workspace.pupils.newcomers import CHILD_DOUBTS, EntryType, Newcomer, read_newcomers
 from pledger.workspace.pupils.privacy_notice import ModelNotice, model_notice
 from pledger.workspace.recording.plan import make_plan, refuse_plan
-from pledger.workspace.sync.school_name import refresh_registration, registration
+from pledger.workspace.sync.school_name import REGISTRATION, refresh_registration
 from pledger.workspace.sync.session import Session
 
 MODEL = "model"
@@ -172,9 +172,9 @@ def _model_notice(session: Session, *, offline: bool) -> ModelNotice:
         try:
             refresh_registration(session)
         except Unreachable:
-            if not registration(session.store).title:
+            if not REGISTRATION.read(session.store).title:
                 raise
-    return model_notice(session.record_schema, registration(session.store))
+    return model_notice(session.record_schema, REGISTRATION.read(session.store))
 
 
 def _notice(

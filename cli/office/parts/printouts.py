@@ -15,7 +15,7 @@ from ledger.sentence import Sentence
 from pledger.workspace.families.forms import EnteredRequest
 from pledger.workspace.families.slips import Slip
 from pledger.workspace.model.pupil import Pupil
-from pledger.workspace.sync.school_name import registration
+from pledger.workspace.sync.school_name import REGISTRATION
 from pledger.workspace.sync.session import Session
 
 FOR_PARENTS, FOR_PUPIL = Sentence("For the parents"), Sentence("For the pupil in person")
@@ -114,7 +114,9 @@ def wish_sheet(
 
     The page has the sentences about the wish (``sentences``), and says whether the wish is in force.
     """
-    state = Sentence(IN_FORCE, f"{session.now():%d.%m.%Y}", registration(session.store).title or THE_SCHOOL)
+    state = Sentence(
+        IN_FORCE, f"{session.now():%d.%m.%Y}", REGISTRATION.read(session.store).title or THE_SCHOOL
+    )
     if made.number:
         state = Sentence(NOT_YET, f"{date.fromisoformat(made.until):%d.%m.%Y}")
     return PrintedSheet(

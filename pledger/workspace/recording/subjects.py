@@ -8,7 +8,7 @@ from ledger.records.line import line_key, line_problem
 from pledger.drafts.cells import clean
 from pledger.drafts.wording import NameFinder, review_line
 from pledger.errors import Usage
-from pledger.workspace.store.subjects import ListName, decide, read_decisions, read_lists
+from pledger.workspace.store.subjects import DECISIONS, ListName, decide, read_lists
 from pledger.workspace.sync.session import Session
 
 
@@ -49,7 +49,7 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
     spelled = lists.own_mark if name == "value" else lists.subject
     names = [
         other
-        for listed_in, other in read_decisions(session.store)
+        for listed_in, other in DECISIONS.read(session.store)
         if listed_in == name and spelled(other) == text
     ]
     decide(session.store, name, names, "removed", _now_ms(session))

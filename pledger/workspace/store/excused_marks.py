@@ -11,17 +11,12 @@ from typing import TypeAlias
 
 from ledger.codec import Natural
 from pledger.workspace.model.gradebook import NoMark
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
 
 Noted: TypeAlias = dict[NoMark, tuple[Natural, bool]]
 """The newest answer about each mark: the time (milliseconds since 1970), and whether the mark will not
 come."""
-_NOTED: SealedValue[Noted] = SealedValue("no_marks", Noted)
-
-
-def read_no_marks(store: SealedStore) -> Noted:
-    """Read which marks will never be given."""
-    return _NOTED.read(store)
+NO_MARKS: NewestAnswers[NoMark, bool] = NewestAnswers("no_marks", Noted)
 
 
 def say_no_marks(store: SealedStore, marks: Iterable[NoMark], now_ms: int, *, is_noted: bool) -> None:
@@ -29,17 +24,9 @@ def say_no_marks(store: SealedStore, marks: Iterable[NoMark], now_ms: int, *, is
 
     The answer counts as the newest, even if this computer's clock is behind a colleague's clock.
     """
-    earlier = read_no_marks(store)
+    earlier = NO_MARKS.read(store)
     answers = {mark: (max(now_ms, earlier.get(mark, (0, False))[0] + 1), is_noted) for mark in marks}
-    note_no_marks(store, answers)
-
-
-def note_no_marks(store: SealedStore, said: Noted) -> None:
-    """Store notes on marks that will never be given, durably. Older notes are ignored."""
-    earlier = read_no_marks(store)
-    newer = {mark: answer for mark, answer in said.items() if answer > earlier.get(mark, (0, False))}
-    if newer:
-        _NOTED.write(store, earlier | newer)
+    NO_MARKS.merge(store, answers)
 
 
 def without_mark(noted: Noted) -> frozenset[NoMark]:

@@ -22,7 +22,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula
 from pledger.drafts.values import listed_mark
 from pledger.drafts.wording import Finding
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
 
 ListName: TypeAlias = Literal["subject_title", "value"]
 """A list is named after the field of a mark that takes its texts."""
@@ -30,7 +30,7 @@ State: TypeAlias = Literal["listed", "apart", "removed"]
 """``apart``: listed, and a person has said that the subject is not another name of a listed subject."""
 Decisions: TypeAlias = dict[tuple[ListName, str], tuple[Natural, State]]
 """The newest decision about each text of a list, with its time (milliseconds since 1970)."""
-_DECISIONS: SealedValue[Decisions] = SealedValue("school_lists", Decisions)
+DECISIONS: NewestAnswers[tuple[ListName, str], State] = NewestAnswers("school_lists", Decisions)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,7 +73,7 @@ class SchoolLists:
 def read_lists(store: SealedStore) -> SchoolLists:
     """Return the school's lists."""
     lists = SchoolLists()
-    for (name, text), (_, state) in sorted(read_decisions(store).items(), key=lambda item: item[::-1]):
+    for (name, text), (_, state) in sorted(DECISIONS.read(store).items(), key=lambda item: item[::-1]):
         if state == "removed":
             continue
         if name == "value":
@@ -90,7 +90,7 @@ def decide(store: SealedStore, name: ListName, texts: Iterable[str], state: Stat
 
     The decisions count as the newest, even if this computer's clock is behind a colleague's clock.
     """
-    earlier = read_decisions(store)
+    earlier = DECISIONS.read(store)
     first_ms = max([now_ms, *(time_ms + 1 for time_ms, _ in earlier.values())])
     note_decisions(store, {(name, text): (first_ms + place, state) for place, text in enumerate(texts)})
 
@@ -105,21 +105,9 @@ def note_subjects(store: SealedStore, records: Iterable[Mapping[str, Any]], now_
         )
 
 
-def read_decisions(store: SealedStore) -> Decisions:
-    """Return all decisions about the lists, as colleagues exchange them."""
-    return _DECISIONS.read(store)
-
-
 def note_decisions(store: SealedStore, decisions: Decisions) -> None:
     """Store decisions about the lists, durably. Older decisions and texts that are no lines are ignored."""
-    earlier = read_decisions(store)
-    newer = {
-        key: decision
-        for key, decision in decisions.items()
-        if not line_problem(key[1]) and (key not in earlier or decision > earlier[key])
-    }
-    if newer:
-        _DECISIONS.write(store, earlier | newer)
+    DECISIONS.merge(store, {key: decision for key, decision in decisions.items() if not line_problem(key[1])})
 
 
 @lru_cache(maxsize=4096)

@@ -62,9 +62,7 @@ def ask_and_keep(
 def fetch_losses(session: Session) -> LossReport:
     """Ask whether the node has lost data; store and return its report, or without an answer the last one."""
     with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
-        report = session.ask(ask_losses, LOOK_TIMEOUT_S)
-        if report != LOSS_REPORT.read(session.store):
-            LOSS_REPORT.write(session.store, report)
+        LOSS_REPORT.refresh(session.store, session.ask(ask_losses, LOOK_TIMEOUT_S))
     return LOSS_REPORT.read(session.store)
 
 

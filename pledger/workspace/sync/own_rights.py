@@ -10,7 +10,7 @@ from datetime import date
 
 from ledger.days import day_of
 from pledger.protocol.signed_request import StaffKey
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import SealedValue
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.session import Session
 
@@ -20,12 +20,8 @@ WARNING_DAYS = 30
 _WITHOUT_RIGHTS = ("author.unknown", "author.early", "author.late")
 """Rules that refuse an entry only until the registrar has granted the key."""
 
-_OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
-
-
-def read_own_rights(store: SealedStore) -> tuple[StaffKey, ...]:
-    """Return the key's rights at the workspace's school; none before the node's first answer."""
-    return _OWN_RIGHTS.read(store)
+OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
+"""The key's rights at the workspace's school; none before the node's first answer."""
 
 
 def fetch_rights(session: Session) -> list[StaffKey]:
@@ -35,8 +31,8 @@ def fetch_rights(session: Session) -> list[StaffKey]:
     """
     keys, own_key, unit = session.colleagues(), session.signer.public_key, session.workspace.settings.unit
     rights = tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
-    if rights and rights != read_own_rights(session.store):
-        _OWN_RIGHTS.write(session.store, rights)
+    if rights:
+        OWN_RIGHTS.refresh(session.store, rights)
     return keys
 
 

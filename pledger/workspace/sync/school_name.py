@@ -7,15 +7,11 @@ from __future__ import annotations
 
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import ask_organisations
-from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.encrypted import SealedValue
 from pledger.workspace.sync.session import Session
 
-_REGISTRATION = SealedValue("registration", Organisation)
-
-
-def registration(store: SealedStore) -> Organisation:
-    """Return the school as the node named it last. All fields are empty before the first answer."""
-    return _REGISTRATION.read(store)
+REGISTRATION = SealedValue("registration", Organisation)
+"""The school as the node named it last. All fields are empty before the first answer."""
 
 
 def refresh_registration(session: Session) -> Organisation:
@@ -23,9 +19,9 @@ def refresh_registration(session: Session) -> Organisation:
 
     Raises `Unreachable` without an answer, and `ProblemAnswer` if the key has no rights.
     """
-    known = registration(session.store)
+    known = REGISTRATION.read(session.store)
     unit = session.workspace.settings.unit
     named = next((school for school in session.ask(ask_organisations) if school.id == unit), known)
     if named != known:
-        _REGISTRATION.write(session.store, named)
+        REGISTRATION.write(session.store, named)
     return named

@@ -62,7 +62,8 @@ def sheets_with(text: str) -> list[PrintedSheet]:
     """Return a sheet of each sort, with this text in place of every foreign value."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
-    with patch("cli.office.parts.printouts.registration", return_value=Organisation(title=text)):
+    with patch("cli.office.parts.printouts.REGISTRATION") as registration:
+        registration.read.return_value = Organisation(title=text)
         wish = wish_sheet(session_with(), pupil, [describe_request(erasure(text))], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
     return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]

@@ -21,7 +21,7 @@ from pledger.workspace.model.gradebook import (
     given_mark,
 )
 from pledger.workspace.model.pupil import Movement, Pupil
-from pledger.workspace.store.excused_marks import note_no_marks, read_no_marks, without_mark
+from pledger.workspace.store.excused_marks import NO_MARKS, without_mark
 from tests.support.memory_ledger import portfolio_of, record
 from tests.support.staff_workspace import store_in
 
@@ -216,8 +216,8 @@ def test_subjects_stand_as_the_lists_of_most_classes_have_them() -> None:
 def test_the_newest_note_on_a_mark_counts_and_is_kept_encrypted(tmp_path: Path) -> None:
     """An older note may come later, from a colleague."""
     mark, other = (NoMark(portfolio_of("anna"), name, YEAR, "") for name in ("algebra", "physics"))
-    note_no_marks(store_in(tmp_path), {mark: (1, True), other: (1, True)})
-    note_no_marks(store_in(tmp_path), {mark: (3, False)})
-    note_no_marks(store_in(tmp_path), {mark: (2, True)})
-    assert without_mark(read_no_marks(store_in(tmp_path))) == {other}
+    NO_MARKS.merge(store_in(tmp_path), {mark: (1, True), other: (1, True)})
+    NO_MARKS.merge(store_in(tmp_path), {mark: (3, False)})
+    NO_MARKS.merge(store_in(tmp_path), {mark: (2, True)})
+    assert without_mark(NO_MARKS.read(store_in(tmp_path))) == {other}
     assert b"algebra" not in store_in(tmp_path).path.read_bytes()
