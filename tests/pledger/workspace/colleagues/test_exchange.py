@@ -162,15 +162,13 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
     good = {path.name: path.read_bytes() for path in own.glob("*.pledger")}
     look(colleague)
     before = everything_on(colleague), colleague.register()
-    stranger, reader = key("stranger"), bytes.fromhex(colleague.key)
+    reader = bytes.fromhex(colleague.key)
     with at_work(clerk) as session:
         entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     largest = max(good.values(), key=len)
     files = {
         "repeated": good.values(),
-        "by a stranger": [
-            sealed(ColleagueFile(writer=stranger.public_key, entries=(entry,)), "stranger", reader)
-        ],
+        "by a stranger": [sealed(ColleagueFile(entries=(entry,)), "stranger", reader)],
         "damaged": [*damaged(largest), b"", b"text"],
     }
     for name, contents in files.items():
@@ -196,7 +194,7 @@ def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
     other_records = replace(entry, submission=replace(entry.submission, private=bodies))
 
     def take(entry: OutboxEntry) -> int:
-        file = ColleagueFile(writer=bytes.fromhex(clerk.key), entries=(entry,))
+        file = ColleagueFile(entries=(entry,))
         with at_work(colleague) as session:
             return add_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
 
@@ -308,7 +306,7 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
         entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     odd = [replace(entry, labels=(1, 2)), replace(entry, created_ms=2**62), replace(entry, gone=("",))]  # type: ignore[arg-type]
     for number, odd_entry in enumerate(odd):
-        data = sealed(ColleagueFile(writer=b"", entries=(odd_entry,)), "district clerk", reader)
+        data = sealed(ColleagueFile(entries=(odd_entry,)), "district clerk", reader)
         (own / f"0-odd-{number}.pledger").write_bytes(data)
     assert look(colleague) == 2
     assert marks(colleague) == marks(clerk)
@@ -320,7 +318,7 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
     grant(clerk.agency, "elsewhere", unit="school-2")
     elsewhere = clerk_of(clerk.agency, clerk.home.with_name("elsewhere"), "elsewhere", unit="school-2")
     elsewhere.enrol()
-    file = ColleagueFile(writer=b"", entries=tuple(elsewhere.entries()))
+    file = ColleagueFile(entries=tuple(elsewhere.entries()))
     data = sealed(file, "district clerk", bytes.fromhex(colleague.key))
     with at_work(colleague) as session, pytest.raises(VerificationError, match="another school"):
         add_file(session, data)

@@ -82,7 +82,7 @@ class School:
 
     def forge(self, **content: Any) -> None:
         """Give the clerk a file that a thief of the feed's key has made."""
-        file = ColleagueFile(writer=self.feed.signer.public_key, made_ms=2**62, **content)
+        file = ColleagueFile(made_ms=2**62, **content)
         with at_work(self.clerk) as session:
             add_file(session, seal_colleague_file(file, self.feed.signer, session.signer.public_key))
 
