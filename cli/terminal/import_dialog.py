@@ -39,7 +39,7 @@ from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 from pledger.workspace.importing.memory import read_import_memory
-from pledger.workspace.importing.preview import ImportedFile, Preview, look_at, school_of, sign
+from pledger.workspace.importing.preview import ImportedFile, Preview, preview_file, school_of, sign
 from pledger.workspace.importing.questions import answer_to, asked_of, listed, worded
 from pledger.workspace.pupils.enrolment import ShownNotice
 from pledger.workspace.recording.plan import refuse_plan
@@ -127,7 +127,7 @@ def _ask_until_answered(
     is_asking = output.is_attended() and not (options.yes or options.reading)
     skipped, typed = set[Key](), dict[Key, str]()
     while True:
-        preview = look_at(
+        preview = preview_file(
             session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
         )
         if refused := preview.reading.refused:
@@ -197,7 +197,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         ],
         "values": {name: dict(counts) for name, counts in preview.values.items()},
         "left_out": [cell_problem(problem) for problem in problems],
-        "node": verdicts_value(plan.foreseen) if plan and plan.foreseen else None,
+        "node": verdicts_value(plan.verdicts) if plan and plan.verdicts else None,
     }
     if plan is None and not problems:
         why = say("The program found nothing to record in this file.")

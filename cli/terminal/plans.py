@@ -15,14 +15,14 @@ from pledger.i18n import headings, say, say_label
 from pledger.protocol.signed_request import Word
 from pledger.workspace.pupils.enrolment import Enrolment
 from pledger.workspace.recording.checks import FACT_WITHDRAWN
-from pledger.workspace.recording.plan import ERASED, CheckedDrafts, ListPlan
+from pledger.workspace.recording.plan import ERASED, ListPlan, Verdicts
 
 ROWS_SHOWN = 20
 """Most rows to show on the screen; ``--json`` contains all rows."""
 WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn")
 
 
-def verdicts_value(checked: CheckedDrafts) -> dict[str, Any]:
+def verdicts_value(checked: Verdicts) -> dict[str, Any]:
     """Return the node's verdicts as JSON: a count for each verdict, and every row that is not new."""
     counts = checked.counts
     return {word: counts[word] for word in WORDS} | {
@@ -48,12 +48,12 @@ def verdicts_value(checked: CheckedDrafts) -> dict[str, Any]:
 
 def plan_parts(plan: ListPlan) -> Iterator[Part]:
     """Yield a summary of the node's verdicts, with a table of the records that the ledger has already."""
-    if plan.foreseen is None:
+    if plan.verdicts is None:
         yield say("The node has not been asked what is recorded already.")
         if plan.waiting:
             yield waiting_text(plan)
         return
-    counts = plan.foreseen.counts
+    counts = plan.verdicts.counts
     restored = min(counts["withdrawn"], sum(doubt.code == FACT_WITHDRAWN for doubt in plan.doubts))
     yield say(
         "The node says: {new} new, {recorded} recorded already, {conflict} in conflict, {refused} refused.",
@@ -63,7 +63,7 @@ def plan_parts(plan: ListPlan) -> Iterator[Part]:
         counts["refused"] - len(plan.skipped) + counts["withdrawn"] - restored,
     )
     if plan.skipped:
-        erased = [draft.label for draft, verdict in plan.foreseen.pairs() if verdict.rule == ERASED]
+        erased = [draft.label for draft, verdict in plan.verdicts.pairs() if verdict.rule == ERASED]
         yield say(
             "{count} record is skipped, because the family had it erased: {labels}",
             len(erased),
@@ -90,11 +90,11 @@ def waiting_text(plan: ListPlan) -> str:
 
 def known_parts(plan: ListPlan) -> Iterator[Part]:
     """Yield a table of the first records that the ledger has already, with their signers."""
-    if plan.foreseen is None or not plan.known:
+    if plan.verdicts is None or not plan.known:
         return
-    known = [pair for pair in plan.foreseen.pairs() if pair[1].word == "recorded"]
+    known = [pair for pair in plan.verdicts.pairs() if pair[1].word == "recorded"]
     rows = [
-        [say_label(draft.label), draft.kind, *_existing_cells(plan.foreseen.problem(draft, verdict).existing)]
+        [say_label(draft.label), draft.kind, *_existing_cells(plan.verdicts.problem(draft, verdict).existing)]
         for draft, verdict in known[:KNOWN_SHOWN]
     ]
     yield say("{count} already recorded, left alone:", len(known))
@@ -113,7 +113,7 @@ def _existing_cells(existing: ExistingRecord | None) -> list[str]:
 def refusal_parts(plan: ListPlan) -> Iterator[Part]:
     """Yield a table of the first records that the node would refuse, each with a command or advice."""
     problems = set(plan.problems)
-    wrong = [pair for pair in plan.foreseen.findings() if pair[1] in problems] if plan.foreseen else []
+    wrong = [pair for pair in plan.verdicts.findings() if pair[1] in problems] if plan.verdicts else []
     rows = [
         [say_label(draft.label), reason_text(problem), todo_text(problem)]
         for draft, problem in wrong[:ROWS_SHOWN]

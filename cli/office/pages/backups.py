@@ -67,7 +67,7 @@ def put_back(office: Office, request: PageRequest) -> Answer:
             now=office.now,
             own_key=own_key,
             passphrase=lambda: passphrase,
-            line=shown.cancel,
+            cancel=shown.cancel,
         )
         try:
             result = restorer.put_back(request.path("backup"))

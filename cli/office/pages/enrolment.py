@@ -212,10 +212,10 @@ def _propose_move(
     pupils = {pupil.local_id: session.register.pupils[pupil.local_id] for pupil in chosen}
     move = move_pupils(session, [*pupils.values()], to_class, day)
     plan = plan_move(session, move)
-    if plan.foreseen and plan.problems:
+    if plan.verdicts and plan.problems:
         wrong = [
             (pupils[draft.local_id], problem)
-            for draft, problem in plan.foreseen.findings()
+            for draft, problem in plan.verdicts.findings()
             if problem in plan.problems
         ]
         if day > office.today.isoformat():

@@ -21,7 +21,7 @@ from pledger.i18n import say
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import SchoolClass, given_mark, mark_fields
 from pledger.workspace.model.pupil import Pupil
-from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, MendedRecord, check_mends
+from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, Corrector, check_corrections
 from pledger.workspace.recording.typed import TypedList, check_typed, record_typed
 from pledger.workspace.sync.session import Session
 
@@ -148,7 +148,7 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
     faults |= {pupil.pseudonym: refusal_text(problem) for pupil, problem in listed.problems}
     if faults:
         return _column_page(office, column, faults)
-    check_mends(session, [correction for _, correction in corrections])
+    check_corrections(session, [correction for _, correction in corrections])
     shown = ProposalTexts(
         title=column.title,
         about=say("Class {name}", column.class_name),
@@ -170,11 +170,11 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
 
 def _corrections(
     session: Session, column: MarkColumn, changed: Iterable[MarkCell]
-) -> tuple[list[tuple[Pupil, MendedRecord]], dict[bytes, str]]:
+) -> tuple[list[tuple[Pupil, Correction]], dict[bytes, str]]:
     """Return the corrections for changed cells that have a mark, and the errors by pseudonym."""
     cells = [(cell, cell.recorded) for cell in changed if cell.recorded]
     corrector = Corrector(session)
-    corrections, faults = list[tuple[Pupil, MendedRecord]](), dict[bytes, str]()
+    corrections, faults = list[tuple[Pupil, Correction]](), dict[bytes, str]()
     for cell, old in cells:
         if not cell.typed:
             faults[cell.pupil.pseudonym] = say("To take a mark back, press it in the table of the class.")
@@ -182,7 +182,7 @@ def _corrections(
         try:
             values = {"value": cell.typed, "scale": column.scale}
             correction = corrector.correct(old, values, DEFAULT_REASON, column.title)
-            check_mends(session, [correction], offline=True)
+            check_corrections(session, [correction], offline=True)
             corrections += [(cell.pupil, correction)] if correction.new else []
         except ListRefused as error:
             faults[cell.pupil.pseudonym] = refusal_text(error.problems[0])

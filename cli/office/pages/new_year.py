@@ -36,7 +36,7 @@ from pledger.workspace.pupils.new_year import (
     write_draft,
 )
 from pledger.workspace.recording.plan import make_plan, record_plan, send_first
-from pledger.workspace.recording.submit import Recording
+from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.register import PupilNames, Register
 from pledger.workspace.sync.session import Session
 
@@ -298,10 +298,12 @@ def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
     return f"{cells['class']}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
 
 
-def _then_storing(office: Office, sign: Callable[[Session], Recording]) -> Callable[[Session], Recording]:
+def _then_storing(
+    office: Office, sign: Callable[[Session], SubmitResult]
+) -> Callable[[Session], SubmitResult]:
     """Return a function that signs, and then stores the remaining steps of the draft."""
 
-    def finish(session: Session) -> Recording:
+    def finish(session: Session) -> SubmitResult:
         """Sign, and forget the signed steps, so that a later change of name or class cannot revive them."""
         recording = sign(session)
         write_draft(session.store, _draft_of(office, session))

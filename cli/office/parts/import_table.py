@@ -100,7 +100,7 @@ def cells_of(preview: Preview) -> CellVerdicts:
         return CellVerdicts()
     for problem in plan.problems:
         wrong.setdefault(problem.where, []).append(problem_text(problem))
-    pairs = list(plan.foreseen.pairs()) if plan.foreseen else []
+    pairs = list(plan.verdicts.pairs()) if plan.verdicts else []
     wrong |= {
         draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"
     }

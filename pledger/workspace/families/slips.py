@@ -35,7 +35,7 @@ from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.families.forms import EnteredRequest, enter
 from pledger.workspace.model.pupil import Pupil
-from pledger.workspace.recording.submit import Recording, record_drafts, typed_draft
+from pledger.workspace.recording.submit import SubmitResult, record_drafts, typed_draft
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.sync.school_name import refresh_registration
 from pledger.workspace.sync.session import Session
@@ -83,7 +83,7 @@ def make_slips(
     holder: str,
     scope: str,
     with_further: bool,
-) -> tuple[Recording, list[Slip]]:
+) -> tuple[SubmitResult, list[Slip]]:
     """Make access slips for families and record their keys; return the node's result, and the slips to print.
 
     No slips are returned unless the node has recorded all keys. If a family has opened a slip already, a
@@ -114,16 +114,16 @@ def make_slips(
         confirm_printed(session, opened)
         OPENED.write(session.store, OPENED.read(session.store).union(opened))
     first = [position for position, is_further in enumerate(takes_two) if not is_further]
-    recording = Recording()
+    result = SubmitResult()
     if first:
         numbers = [number_of(slip_key(seeds[position]).public_key) for position in first]
         UNPRINTED.write(session.store, UNPRINTED.read(session.store).union(numbers))
-        recording = _record_keys(
+        result = _record_keys(
             session, [drafts[position] for position in first], [records[position] for position in first]
         )
-        if recording.errors:
+        if result.errors:
             confirm_printed(session, numbers)
-            return recording, []
+            return result, []
     slips = []
     for pupil, seed, signature, is_further in zip(pupils, seeds, signatures, takes_two, strict=True):
         if is_further and not with_further:
@@ -134,7 +134,7 @@ def make_slips(
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
         link = f"{url}{PAGE}#{seed.hex()}+{encode_name(pupil.name)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
-    return recording, slips
+    return result, slips
 
 
 def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -> str:
@@ -209,15 +209,15 @@ def address_for_families(session: Session) -> str:
     )
 
 
-def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Recording:
+def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> SubmitResult:
     """Sign and send the records with the public keys of new access slips for families; return the node's
     result.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.
     """
     before = {stored.entry_id for stored in session.outbox.waiting(with_refused=True)}
-    recording = record_drafts(session, drafts, records, offline=False)
+    result = record_drafts(session, drafts, records, offline=False)
     for stored in session.outbox.waiting(with_refused=True):
         if stored.entry_id not in before:
             session.outbox.drop(stored)
-    return recording
+    return result

@@ -33,13 +33,13 @@ from pledger.workspace.feed.source import FeedSource, SourceRows, read_source
 from pledger.workspace.recording.checks import DOUBTS, FACT_WITHDRAWN
 from pledger.workspace.recording.corrections import (
     DEFAULT_REASON,
+    Correction,
     Corrector,
-    MendedRecord,
-    check_mends,
-    record_mends,
+    check_corrections,
+    record_corrections,
 )
 from pledger.workspace.recording.plan import ListPlan, make_judged_plan, record_plan
-from pledger.workspace.recording.submit import Recording
+from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.feed_cases import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
 from pledger.workspace.store.history import live_in
@@ -72,8 +72,8 @@ class FeedRun:
     cases: Sequence[FeedCase]
     """The cases that nobody has decided."""
     account: Account | None
-    added: Recording = field(default_factory=Recording)
-    corrected: Recording = field(default_factory=Recording)
+    added: SubmitResult = field(default_factory=SubmitResult)
+    corrected: SubmitResult = field(default_factory=SubmitResult)
 
 
 def run_feed(
@@ -102,10 +102,10 @@ def run_feed(
         return run
     _LAST_ROWS.put(session.store, {source.name: comparison.rows})
     if not run.is_held:
-        mends = comparison.mends()
-        check_mends(session, mends, needs_node=True)
+        corrections = comparison.corrections()
+        check_corrections(session, corrections, needs_node=True)
         added = record_plan(session, comparison.plan, offline=False)
-        run = replace(run, added=added, corrected=record_mends(session, mends, offline=False))
+        run = replace(run, added=added, corrected=record_corrections(session, corrections, offline=False))
     _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
     return run
 
@@ -115,7 +115,7 @@ def _send_list(session: Session, source: str, listed: FeedList) -> None:
     exchange_with_colleagues(session)
 
 
-def correction_to(builder: Corrector, old: Record, draft: Draft) -> MendedRecord:
+def correction_to(builder: Corrector, old: Record, draft: Draft) -> Correction:
     """Build the correction after which a record has exactly the values of a row."""
     return builder.change(old, {**dict.fromkeys(old.fields), **draft.fields}, {}, DEFAULT_REASON, draft.label)
 
@@ -162,7 +162,7 @@ class _Comparison:
         self._unasked = len(drafts) - len(asked)
 
         self.plan = make_judged_plan(session, asked, skips_erased=True)
-        found = self.plan.foreseen.recorded() if self.plan.foreseen else []
+        found = self.plan.verdicts.recorded() if self.plan.verdicts else []
         elsewhere = {
             row_digest(record.pseudonym, record.kind, record.fields)
             for record in found
@@ -200,7 +200,7 @@ class _Comparison:
         )
         return run, distinct
 
-    def mends(self) -> list[MendedRecord]:
+    def corrections(self) -> list[Correction]:
         """Build the corrections of the feed's own records."""
         builder = Corrector(self._session)
         return [correction_to(builder, self._own[case.record], draft) for draft, case in self._changed]

@@ -47,12 +47,12 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
         cells = _enrolment_cells(pupil, given, "")
         drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
-    foreseen = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
-    if foreseen is None:
+    verdicts = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
+    if verdicts is None:
         return
     changed = [
         pupil.local_id
-        for (pupil, enrolment), verdict in zip(enrolled, foreseen.verdicts, strict=True)
+        for (pupil, enrolment), verdict in zip(enrolled, verdicts.in_order, strict=True)
         if verdict.word in ("new", "withdrawn") or verdict.existing not in (None, enrolment.record)
     ]
     if changed:

@@ -25,7 +25,7 @@ from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
 from pledger.workspace.model.pupil import LEVEL, Namesakes, Pupil, stage_of
 from pledger.workspace.recording.plan import ListPlan, record_plan
-from pledger.workspace.recording.submit import Recording, typed_draft
+from pledger.workspace.recording.submit import SubmitResult, typed_draft
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
@@ -140,17 +140,19 @@ def read_enrolment(
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
 
 
-def record_enrolment(session: Session, enrolment: Enrolment, plan: ListPlan, *, offline: bool) -> Recording:
+def record_enrolment(
+    session: Session, enrolment: Enrolment, plan: ListPlan, *, offline: bool
+) -> SubmitResult:
     """Sign and send the ``plan`` of an enrolment, and write the children into the class register.
 
     Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now.
     """
-    recording = record_plan(session, plan, named=enrolment.named, offline=offline)
-    enrolled = set() if recording.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
+    result = record_plan(session, plan, named=enrolment.named, offline=offline)
+    enrolled = set() if result.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
             session.outbox.drop(stored)
-    return recording
+    return result
 
 
 def _drafts(

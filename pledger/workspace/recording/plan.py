@@ -28,7 +28,7 @@ from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from pledger.protocol.signed_request import CheckVerdict, Word
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
-from pledger.workspace.recording.submit import Recording, record_drafts, rule_problem
+from pledger.workspace.recording.submit import SubmitResult, record_drafts, rule_problem
 from pledger.workspace.store.history import live_in
 from pledger.workspace.store.register import NOBODY, PupilNames, changes_of
 from pledger.workspace.sync.session import Session
@@ -38,27 +38,27 @@ ERASED = "record.erased"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CheckedDrafts:
+class Verdicts:
     """Drafts and records of a list, with the node's verdict on each, all in the same order."""
 
     drafts: Sequence[Draft]
     records: Sequence[Record]
-    verdicts: Sequence[CheckVerdict]
+    in_order: Sequence[CheckVerdict]
     record_schema: RecordSchema
     own_key: bytes
 
     @property
     def counts(self) -> Counter[Word]:
         """Number of records for each verdict."""
-        return Counter(map(attrgetter("word"), self.verdicts))
+        return Counter(map(attrgetter("word"), self.in_order))
 
     def pairs(self) -> Iterator[tuple[Draft, CheckVerdict]]:
         """Yield each draft with the node's verdict."""
-        return zip(self.drafts, self.verdicts, strict=True)
+        return zip(self.drafts, self.in_order, strict=True)
 
     def recorded(self) -> list[Record]:
         """Return the records that are in the ledger already, each with the hash in the ledger."""
-        pairs = zip(self.records, self.verdicts, strict=True) if self.counts["recorded"] else ()
+        pairs = zip(self.records, self.in_order, strict=True) if self.counts["recorded"] else ()
         return [
             record._replace(hash=verdict.existing)
             for record, verdict in pairs
@@ -68,7 +68,7 @@ class CheckedDrafts:
     def acceptable(self) -> tuple[Sequence[Draft], Sequence[Record]]:
         """Return the drafts and records that the node would accept."""
         places = [
-            place for place, verdict in enumerate(self.verdicts) if verdict.word in ("new", "withdrawn")
+            place for place, verdict in enumerate(self.in_order) if verdict.word in ("new", "withdrawn")
         ]
         records = list(self.records)
         return [self.drafts[place] for place in places], [records[place] for place in places]
@@ -121,7 +121,7 @@ class ListPlan:
     """The doubts that were confirmed. Their records will be signed."""
     skipped: tuple[CellProblem, ...]
     """The records that are left out because a family had them erased, if they count as no problem."""
-    foreseen: CheckedDrafts | None
+    verdicts: Verdicts | None
     """The node's verdicts; None if the node was not asked, or did not answer."""
     waiting: int = 0
     """Number of records in the list that are waiting in the outbox already. Counted only if the node was not
@@ -130,7 +130,7 @@ class ListPlan:
     @property
     def known(self) -> int:
         """Number of records that are in the ledger already."""
-        return self.foreseen.counts["recorded"] if self.foreseen else 0
+        return self.verdicts.counts["recorded"] if self.verdicts else 0
 
     @property
     def entries(self) -> int:
@@ -161,16 +161,16 @@ def make_plan(
     """
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
     records: Sequence[Record] = LazyRecords(drafts, os.urandom)
-    foreseen = None
+    verdicts = None
     if drafts and not offline and (dry_run or send_first(session)):
-        foreseen = fetch_verdicts(session, drafts, records)
+        verdicts = fetch_verdicts(session, drafts, records)
     new_drafts, clashes, waiting = drafts, list[CellProblem](), 0
-    if foreseen:
-        new_drafts, records = foreseen.acceptable()
+    if verdicts:
+        new_drafts, records = verdicts.acceptable()
     elif not again:
         new_drafts, clashes = _not_waiting(session, drafts)
         records, waiting = LazyRecords(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
-    at_node = list(foreseen.findings()) if foreseen else []
+    at_node = list(verdicts.findings()) if verdicts else []
     named = {draft.where for draft, problem in at_node if problem.code == FACT_WITHDRAWN}
     here = [
         *review_drafts(session, [*new_drafts, *(draft for draft, _ in at_node)]),
@@ -190,7 +190,7 @@ def make_plan(
         own=_ordered([*problems, *clashes, *(problem for _, problem in here if problem not in harmless)]),
         doubts=_ordered(doubts),
         skipped=tuple(skipped),
-        foreseen=foreseen,
+        verdicts=verdicts,
         waiting=waiting,
     )
 
@@ -208,7 +208,7 @@ def make_judged_plan(
     plan = make_plan(
         session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
     )
-    if drafts and plan.foreseen is None:
+    if drafts and plan.verdicts is None:
         raise Unreachable("the node has not said what is recorded already, so nothing was signed")
     return plan
 
@@ -253,27 +253,25 @@ def _withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[tuple[Dra
     return [(facts[fact], withdrawn_problem(facts[fact], reason)) for fact in sorted(withdrawn - live)]
 
 
-def record_plan(session: Session, plan: ListPlan, *, named: PupilNames = NOBODY, offline: bool) -> Recording:
+def record_plan(
+    session: Session, plan: ListPlan, *, named: PupilNames = NOBODY, offline: bool
+) -> SubmitResult:
     """Sign and send the new records of a plan, and return what happened to them.
 
     Records in the ledger update the class register too, even if somebody else has signed them.
     """
-    recorded = plan.foreseen.recorded() if plan.foreseen else []
+    recorded = plan.verdicts.recorded() if plan.verdicts else []
     settled = changes_of(recorded, session.register, named)
-    recording = record_drafts(
-        session, plan.drafts, plan.records, named=named, settled=settled, offline=offline
-    )
-    return replace(recording, not_signed=plan.known)
+    result = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled, offline=offline)
+    return replace(result, not_signed=plan.known)
 
 
-def refuse_plan(plan: ListPlan) -> Recording:
+def refuse_plan(plan: ListPlan) -> SubmitResult:
     """Return the result for a list that has problems. None of the rows is recorded."""
-    return Recording(refusals=plan.problems, not_signed=plan.known)
+    return SubmitResult(refusals=plan.problems, not_signed=plan.known)
 
 
-def fetch_verdicts(
-    session: Session, drafts: Sequence[Draft], records: Sequence[Record]
-) -> CheckedDrafts | None:
+def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Verdicts | None:
     """Ask the node whether each record is new, known, in conflict or refused; None without an answer.
 
     The user is told why the node cannot be asked. Raises `ListRefused` if the key has no rights, because the
@@ -287,10 +285,10 @@ def fetch_verdicts(
             raise ListRefused([whole]) from None
         session.screen.tell(News(code="node.not_asked", detail=str(error)))
         return None
-    return CheckedDrafts(
+    return Verdicts(
         drafts=drafts,
         records=records,
-        verdicts=verdicts,
+        in_order=verdicts,
         record_schema=session.record_schema,
         own_key=session.signer.public_key,
     )

@@ -25,7 +25,7 @@ from pledger.workspace.sync.session import Session
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Recording:
+class SubmitResult:
     """The result of signing and sending some records."""
 
     outcomes: Sequence[Outcome] = ()
@@ -95,7 +95,7 @@ def record_drafts(
     named: PupilNames = NOBODY,
     settled: Sequence[Change] = (),
     offline: bool,
-) -> Recording:
+) -> SubmitResult:
     """Sign and store records, send them unless ``offline``, and return the result.
 
     ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
@@ -106,13 +106,13 @@ def record_drafts(
     entries = sign_entries(session, records, [draft.label for draft in drafts], offline=offline)
     pupils_before = session.register.pupils
     session.settle(settled)
-    recording = submit_entries(session, entries, drafts, named=named, offline=offline)
+    result = submit_entries(session, entries, drafts, named=named, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left
         for local_id, pupil in session.register.pupils.items()
         if (old := pupils_before.get(local_id, pupil)) is not pupil
     )
-    return replace(recording, pupils_left=left_count)
+    return replace(result, pupils_left=left_count)
 
 
 def sign_entries(
@@ -138,20 +138,20 @@ def submit_entries(
     *,
     named: PupilNames = NOBODY,
     offline: bool,
-) -> Recording:
+) -> SubmitResult:
     """Store signed entries, send all waiting entries unless ``offline``, and return the result for
     ``entries``."""
     session.store_entries(entries, named)
     if offline or not entries:
-        return recording_of(entries, None, drafts)
+        return submit_result(entries, None, drafts)
     delivery = catch_up(session, "send").delivery
     session.screen.tell(*delivery.news(besides=entries))
-    return recording_of(entries, delivery, drafts)
+    return submit_result(entries, delivery, drafts)
 
 
-def recording_of(
+def submit_result(
     entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
-) -> Recording:
+) -> SubmitResult:
     """Return which ``entries`` were recorded, were refused, or wait.
 
     ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
@@ -165,7 +165,7 @@ def recording_of(
         (refusal for outcome in outcomes for refusal in _refusals(outcome, by_label)),
         key=lambda refusal: refusal.row or 0,
     )
-    return Recording(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+    return SubmitResult(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
 
 
 def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tuple[bytes, ProvenPlace]:

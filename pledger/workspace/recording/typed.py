@@ -11,7 +11,7 @@ from pledger.errors import CellProblem, ListRefused
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.checks import DOUBTS
 from pledger.workspace.recording.plan import make_plan
-from pledger.workspace.recording.submit import Recording, sign_entries, submit_entries, typed_draft
+from pledger.workspace.recording.submit import SubmitResult, sign_entries, submit_entries, typed_draft
 from pledger.workspace.sync.session import Session
 
 
@@ -42,17 +42,17 @@ def check_typed(
         except ListRefused as error:
             problems += [(pupil, problem) for problem in error.problems]
     plan = make_plan(session, drafts, offline=False, again=True, confirmed=DOUBTS)
-    known = plan.foreseen.recorded() if plan.foreseen else []
+    known = plan.verdicts.recorded() if plan.verdicts else []
     return TypedList(
         new=[(pupils[record.pseudonym], record) for record in plan.records],
         known=[pupils[record.pseudonym] for record in known],
         problems=[*problems, *((by_row[problem.row or 1], problem) for problem in plan.problems)],
         doubts=[(by_row[doubt.row or 1], doubt) for doubt in plan.doubts],
-        is_checked=plan.foreseen is not None or not drafts,
+        is_checked=plan.verdicts is not None or not drafts,
     )
 
 
-def record_typed(session: Session, records: Sequence[Record], title: str) -> Recording:
+def record_typed(session: Session, records: Sequence[Record], title: str) -> SubmitResult:
     """Sign and send new records and corrections of values together, so that all are recorded or none."""
     entries = sign_entries(session, records, [title] * len(records), offline=False)
     return submit_entries(session, entries, offline=False)

@@ -96,7 +96,7 @@ def ask_for_rights(
     workspace: WorkspaceFolder,
     unlock: Callable[[], SigningKey],
     today: datetime.date,
-    line: CancelSwitch | None = None,
+    cancel: CancelSwitch | None = None,
 ) -> str:
     """Leave the workspace's request at the agency's node, and return the check code for the registrar.
 
@@ -105,7 +105,7 @@ def ask_for_rights(
     settings = workspace.settings
     applicant = NewStaff(agency=settings.agency, unit=settings.unit, is_issuer=settings.is_issuer)
     request = current_request(workspace.home, applicant, workspace.rosters(), unlock, today)
-    with HttpClient(settings.url, line=line) as client:
+    with HttpClient(settings.url, cancel=cancel) as client:
         client.run(post_join_request(request))
     return request.check_code
 

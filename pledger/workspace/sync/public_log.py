@@ -149,9 +149,11 @@ class CheckedNode:
     authority: Authority
 
 
-def checked_node(invitation: Invitation, progress: Progress, line: CancelSwitch | None = None) -> CheckedNode:
+def checked_node(
+    invitation: Invitation, progress: Progress, cancel: CancelSwitch | None = None
+) -> CheckedNode:
     """Check the rosters and the log of the node that an invitation names."""
-    with HttpClient(invitation.url, line=line) as client:
+    with HttpClient(invitation.url, cancel=cancel) as client:
         source = HttpSource(client)
         files = invitation.copy_rosters(source)
         rosters = invitation.read_rosters(files)
@@ -160,9 +162,11 @@ def checked_node(invitation: Invitation, progress: Progress, line: CancelSwitch 
     return CheckedNode(source=files, target=target, versions=len(rosters), authority=log.authority)
 
 
-def authority_at(url: str, target: Target, progress: Progress, line: CancelSwitch | None = None) -> Authority:
+def authority_at(
+    url: str, target: Target, progress: Progress, cancel: CancelSwitch | None = None
+) -> Authority:
     """Download and check an agency's log from the node at ``url``; return the keys that may write in it."""
-    with HttpClient(url, line=line) as client:
+    with HttpClient(url, cancel=cancel) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
         return read_log(source, target.ledger_id, rosters, target.agency, progress).authority

@@ -150,7 +150,7 @@ def test_a_page_of_problems_says_how_many_are_not_shown(
     def refuse(*_: object, **__: object) -> None:
         raise ListMalformed([CellProblem(file="a.csv", row=1 + row, text="wrong") for row in range(size)])
 
-    monkeypatch.setattr(import_pages, "look_at", refuse)
+    monkeypatch.setattr(import_pages, "preview_file", refuse)
     text = choose(office, "a.csv", b"a")
     assert text.count("\nrow ") == min(size, 50) and ("and 950 more" in text) == (size == 1000)
 

@@ -26,7 +26,7 @@ from pledger.workspace.colleagues.file import BYTES_MAX as FILE_BYTES_MAX
 from pledger.workspace.colleagues.file import ColleagueFile, open_colleague_file, seal_colleague_file
 from pledger.workspace.model.gradebook import NoMark
 from pledger.workspace.model.pupil import enrolled_by_two
-from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_mends
+from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
 from pledger.workspace.store.excused_marks import NO_MARKS, say_no_marks, without_mark
 from pledger.workspace.store.outbox import OutboxEntry
 from tests.support.agencies import Nodes
@@ -79,9 +79,11 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert sorted(mark.fields["value"] for mark in marks(colleague)) == ["4", "5"]
     with at_work(colleague) as session:
         old = next(mark for mark in marks_in(session.shared.entries()) if mark.fields["value"] == "4")
-        mender = Corrector(session)
-        mend = mender.correct(mender.find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
-        assert record_mends(session, [mend], offline=False).recorded == 1
+        corrector = Corrector(session)
+        correction = corrector.correct(
+            corrector.find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand"
+        )
+        assert record_corrections(session, [correction], offline=False).recorded == 1
     look(colleague, clerk)
     assert sorted(mark.fields["value"] for mark in marks(clerk)) == ["3", "5"]
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
@@ -433,9 +435,9 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
     assert pupil.enrolment is not None
     with at_work(clerk) as session:
         name = pupil.enrolment.record.hex()
-        mender = Corrector(session)
-        mend = mender.withdraw(mender.find(name), DEFAULT_REASON, "by hand")
-        assert record_mends(session, [mend], offline=False).recorded == 1
+        corrector = Corrector(session)
+        correction = corrector.withdraw(corrector.find(name), DEFAULT_REASON, "by hand")
+        assert record_corrections(session, [correction], offline=False).recorded == 1
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
     look(colleague, clerk, colleague, clerk)
