@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from pledger.errors import OtherWorkspace
+from pledger.workspace.recording.corrections import Corrector, record_corrections
 from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk, exchange
-from tests.support.pupil_changes import move_up
+from tests.support.pupil_changes import at_work, move_up
 
 NEW = ROSTER.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
 
@@ -51,6 +53,16 @@ def test_an_entry_signed_offline_in_a_copy_is_not_sent(clerk: Clerk, copy: Clerk
     clerk.enrol(roster=NEW)
     copy.type("outbox", "send", code=4)
     assert copy.states() == ["accepted", "waiting"]
+
+
+def test_a_copy_signs_no_correction_that_was_checked_earlier(clerk: Clerk, copy: Clerk) -> None:
+    """The office checks in one job and signs in another. The other computer may sign in between."""
+    clerk.enrol(roster=NEW)
+    with at_work(copy) as session:
+        withdrawal = Corrector(session).withdraw(copy.records()[0], "court", "by hand")
+        with pytest.raises(OtherWorkspace):
+            record_corrections(session, [withdrawal], offline=False)
+    assert copy.states() == ["accepted"]
 
 
 def test_one_workspace_is_never_taken_for_two(clerk: Clerk) -> None:
