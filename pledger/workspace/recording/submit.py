@@ -1,25 +1,31 @@
-"""Signs, stores and sends records, and returns the outcomes."""
+"""Signs, stores and sends records, and returns the outcomes.
+
+Lists, typed records and corrections all go through `sign_entries` and `submit_entries`.
+"""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError
 from ledger.records.record import Record
-from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row, make_records
 from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
-from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
+from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition, sign_records
+from pledger.workspace.sync.receipts import ProvenPlace, fetch_place
 from pledger.workspace.sync.session import Session
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Recording:
+class SubmitResult:
     """The result of signing and sending some records."""
 
     outcomes: Sequence[Outcome] = ()
@@ -89,42 +95,63 @@ def record_drafts(
     named: PupilNames = NOBODY,
     settled: Sequence[Change] = (),
     offline: bool,
-) -> Recording:
+) -> SubmitResult:
     """Sign and store records, send them unless ``offline``, and return the result.
 
     ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
     classes that records do not contain. ``settled`` are changes from records in the ledger that the class
     register does not have yet.
     """
-    if drafts and not offline:
-        session.check_alone()
+    records = make_records(drafts, os.urandom) if records is None else records
+    entries = sign_entries(session, records, [draft.label for draft in drafts], offline=offline)
     pupils_before = session.register.pupils
     session.settle(settled)
-    entries = session.sign(drafts, records)
-    session.store_entries(entries, named)
-    recording = deliver(session, entries, drafts, offline=offline)
+    result = submit_entries(session, entries, drafts, named=named, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left
         for local_id, pupil in session.register.pupils.items()
         if (old := pupils_before.get(local_id, pupil)) is not pupil
     )
-    return replace(recording, pupils_left=left_count)
+    return replace(result, pupils_left=left_count)
 
 
-def deliver(
-    session: Session, entries: Sequence[OutboxEntry], drafts: Sequence[Draft] = (), *, offline: bool
-) -> Recording:
-    """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
+def sign_entries(
+    session: Session, records: Sequence[Record], labels: Sequence[str], *, offline: bool
+) -> list[OutboxEntry]:
+    """Sign new records or corrections, and return the entries for `submit_entries`.
+
+    ``labels`` are the sources of the records. Raises `OtherWorkspace` in a copied workspace, unless
+    ``offline``.
+    """
+    if not records:
+        return []
+    if not offline:
+        catch_up(session)
+    with session.screen.progress() as progress:
+        return sign_records(records, labels, session.author(), progress)
+
+
+def submit_entries(
+    session: Session,
+    entries: Sequence[OutboxEntry],
+    drafts: Sequence[Draft] = (),
+    *,
+    named: PupilNames = NOBODY,
+    offline: bool,
+) -> SubmitResult:
+    """Store signed entries, send all waiting entries unless ``offline``, and return the result for
     ``entries``."""
-    delivery = None if offline or not entries else session.send()
-    if delivery is not None:
-        session.screen.tell(*delivery.news(besides=entries))
-    return recording_of(entries, delivery, drafts)
+    session.store_entries(entries, named)
+    if offline or not entries:
+        return submit_result(entries, None, drafts)
+    delivery = catch_up(session, "send").delivery
+    session.screen.tell(*delivery.news(besides=entries))
+    return submit_result(entries, delivery, drafts)
 
 
-def recording_of(
+def submit_result(
     entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
-) -> Recording:
+) -> SubmitResult:
     """Return which ``entries`` were recorded, were refused, or wait.
 
     ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
@@ -138,7 +165,25 @@ def recording_of(
         (refusal for outcome in outcomes for refusal in _refusals(outcome, by_label)),
         key=lambda refusal: refusal.row or 0,
     )
-    return Recording(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+    return SubmitResult(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+
+
+def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tuple[bytes, ProvenPlace]:
+    """Return the id of a record's entry, and the place that its receipt proves.
+
+    ``entry_id`` is the entry in which the record was first signed. A waiting entry is signed again if the
+    node has some of its records already. Raises `ListRefused` if the node has refused the entry, and
+    `Unreachable` without the node.
+    """
+    for stored in session.outbox.about([record_hash.hex()]):
+        if any(record.hash == record_hash for record in stored.records):
+            entry_id = stored.entry_id
+            if stored.state == "refused":
+                rule, _, text = stored.reason.partition(": ")
+                raise ListRefused([CellProblem(file=stored.label_of(record_hash), text=text, code=rule)])
+    cards = session.require_cards()
+    with session.client() as client:
+        return entry_id, client.run(fetch_place(entry_id, cards))
 
 
 def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal import output
+from node.web.tweetnacl import library_warnings
 from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
 from tests.support.operator_commands import ask, founded, say
@@ -96,7 +97,7 @@ def test_backups_leave_it_out_and_warn_as_the_doctor_does(
     assert str(root) in backup["warnings"][0]
     assert f"warning: the root key is on this server: move {root}" in say("node", "doctor", *here, code=None)
     root.rename(tmp_path / name)
-    assert ask("node", "doctor", *here, code=None)["warnings"] == []
+    assert ask("node", "doctor", *here, code=None)["warnings"] == library_warnings()
 
 
 def test_a_restore_asks_for_each_passphrase_once(

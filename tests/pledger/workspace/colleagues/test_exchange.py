@@ -11,6 +11,7 @@ import pytest
 
 from ledger.errors import LedgerError, VerificationError
 from ledger.records.record import Record
+from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import (
     KEPT_DAYS,
     add_colleague,
@@ -25,8 +26,8 @@ from pledger.workspace.colleagues.file import BYTES_MAX as FILE_BYTES_MAX
 from pledger.workspace.colleagues.file import ColleagueFile, open_colleague_file, seal_colleague_file
 from pledger.workspace.model.gradebook import NoMark
 from pledger.workspace.model.pupil import enrolled_by_two
-from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_mends
-from pledger.workspace.store.excused_marks import note_no_marks, read_no_marks, say_no_marks, without_mark
+from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
+from pledger.workspace.store.excused_marks import NO_MARKS, say_no_marks, without_mark
 from pledger.workspace.store.outbox import OutboxEntry
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, grant, live_records, stopped_node
@@ -54,7 +55,7 @@ def look(*clerks: Clerk) -> int:
     """Let each clerk's office look into the folder in turn; return how many entries the last clerk took."""
     for clerk in clerks:
         with at_work(clerk) as session:
-            session.check_alone()
+            catch_up(session)
             taken = exchange(session)
     return taken
 
@@ -78,9 +79,11 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert sorted(mark.fields["value"] for mark in marks(colleague)) == ["4", "5"]
     with at_work(colleague) as session:
         old = next(mark for mark in marks_in(session.shared.entries()) if mark.fields["value"] == "4")
-        mender = Corrector(session)
-        mend = mender.correct(mender.find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
-        assert record_mends(session, [mend], offline=False).recorded == 1
+        corrector = Corrector(session)
+        correction = corrector.correct(
+            corrector.find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand"
+        )
+        assert record_corrections(session, [correction], offline=False).recorded == 1
     look(colleague, clerk)
     assert sorted(mark.fields["value"] for mark in marks(clerk)) == ["3", "5"]
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
@@ -161,15 +164,13 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
     good = {path.name: path.read_bytes() for path in own.glob("*.pledger")}
     look(colleague)
     before = everything_on(colleague), colleague.register()
-    stranger, reader = key("stranger"), bytes.fromhex(colleague.key)
+    reader = bytes.fromhex(colleague.key)
     with at_work(clerk) as session:
         entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     largest = max(good.values(), key=len)
     files = {
         "repeated": good.values(),
-        "by a stranger": [
-            sealed(ColleagueFile(writer=stranger.public_key, entries=(entry,)), "stranger", reader)
-        ],
+        "by a stranger": [sealed(ColleagueFile(entries=(entry,)), "stranger", reader)],
         "damaged": [*damaged(largest), b"", b"text"],
     }
     for name, contents in files.items():
@@ -195,7 +196,7 @@ def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
     other_records = replace(entry, submission=replace(entry.submission, private=bodies))
 
     def take(entry: OutboxEntry) -> int:
-        file = ColleagueFile(writer=bytes.fromhex(clerk.key), entries=(entry,))
+        file = ColleagueFile(entries=(entry,))
         with at_work(colleague) as session:
             return add_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
 
@@ -307,7 +308,7 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
         entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     odd = [replace(entry, labels=(1, 2)), replace(entry, created_ms=2**62), replace(entry, gone=("",))]  # type: ignore[arg-type]
     for number, odd_entry in enumerate(odd):
-        data = sealed(ColleagueFile(writer=b"", entries=(odd_entry,)), "district clerk", reader)
+        data = sealed(ColleagueFile(entries=(odd_entry,)), "district clerk", reader)
         (own / f"0-odd-{number}.pledger").write_bytes(data)
     assert look(colleague) == 2
     assert marks(colleague) == marks(clerk)
@@ -319,7 +320,7 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
     grant(clerk.agency, "elsewhere", unit="school-2")
     elsewhere = clerk_of(clerk.agency, clerk.home.with_name("elsewhere"), "elsewhere", unit="school-2")
     elsewhere.enrol()
-    file = ColleagueFile(writer=b"", entries=tuple(elsewhere.entries()))
+    file = ColleagueFile(entries=tuple(elsewhere.entries()))
     data = sealed(file, "district clerk", bytes.fromhex(colleague.key))
     with at_work(colleague) as session, pytest.raises(VerificationError, match="another school"):
         add_file(session, data)
@@ -434,9 +435,9 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
     assert pupil.enrolment is not None
     with at_work(clerk) as session:
         name = pupil.enrolment.record.hex()
-        mender = Corrector(session)
-        mend = mender.withdraw(mender.find(name), DEFAULT_REASON, "by hand")
-        assert record_mends(session, [mend], offline=False).recorded == 1
+        corrector = Corrector(session)
+        correction = corrector.withdraw(corrector.find(name), DEFAULT_REASON, "by hand")
+        assert record_corrections(session, [correction], offline=False).recorded == 1
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
     look(colleague, clerk, colleague, clerk)
@@ -453,6 +454,6 @@ def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
 def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> None:
     mark, now_ms = NoMark(b"p" * 32, "algebra", "2024/2025", "q1"), 1_700_000_000_000
     with at_work(clerk) as session:
-        note_no_marks(session.store, {mark: (3 * now_ms, True)})
+        NO_MARKS.merge(session.store, {mark: (3 * now_ms, True)})
         say_no_marks(session.store, [mark], now_ms, is_noted=False)
-        assert not without_mark(read_no_marks(session.store))
+        assert not without_mark(NO_MARKS.read(session.store))
