@@ -122,17 +122,17 @@ def plan(
     decision = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
     config = load_config(directory)
     if target is None:
-        foreseen = preview_era(config, decision, now())
+        next_era = preview_era(config, decision, now())
     else:
         planned = plan_era(config, decision, now())
         draft = apply_era(planned, passphrase_for(planned.rotation, config.directory, passphrase_file))
         replace_file(target, draft, mode=PUBLIC_MODE)
-        foreseen = planned.era
-    registrars = [key.hex() for key in planned_card(foreseen).registrar_keys]
+        next_era = planned.era
+    registrars = [key.hex() for key in planned_card(next_era).registrar_keys]
     output.show(
-        foreseen.value | {"draft": None if target is None else str(target), "registrars": registrars},
-        *_describe_plan(foreseen),
-        *(_next_steps(directory, target, foreseen)),
+        next_era.value | {"draft": None if target is None else str(target), "registrars": registrars},
+        *_describe_plan(next_era),
+        *(_next_steps(directory, target, next_era)),
     )
 
 
@@ -226,13 +226,13 @@ def open_command(
 COMMANDS = [plan, sign, open_command]
 
 
-def _describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
+def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
     """Describe a planned repair: which entries are kept, moved and rejected, and where the branches part."""
-    value = foreseen.value
+    value = next_era.value
     kept, moved, rejected = value["kept"], value["moved"], value["rejected"]
     certified = value["certified"]
     parts: list[Part] = [
-        f"{foreseen.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
+        f"{next_era.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
         f"  kept: the first {kept['size']} entries of era {kept['era']}, root {kept['root'][:16]}…"
         + (f"; of era {certified['era']}, {certified['size']} are certified" if certified else ""),
         f"  moved: {_count_text(len(moved))} that the kept part lacks; same entries, same signatures",
@@ -322,7 +322,7 @@ def _count_text(number: int) -> str:
     return f"{number} {'entry' if number == 1 else 'entries'}"
 
 
-def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEra) -> list[str]:
+def _next_steps(directory: Path, target: Path | None, next_era: repair.PlannedEra) -> list[str]:
     """Return the lines that say which command to type after ``repair plan``."""
     if target is None:
         return [
@@ -333,5 +333,5 @@ def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEr
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
         f"  next, where the root key is kept: pledger repair sign {target} --root-key root.key -o era.entry "
-        f"{registrar_options(planned_card(foreseen))}",
+        f"{registrar_options(planned_card(next_era))}",
     ]
