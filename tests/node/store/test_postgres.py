@@ -128,7 +128,10 @@ def test_who_only_looks_writes_nothing(database: Database, address: str) -> None
         with pytest.raises(StoreError, match="read-only"):
             add(looking, 2)
     with pytest.raises(StoreError, match="start the node, which upgrades it"):
-        open_read_only(address, [Schema(part="notes", steps=(*NOTES.steps, ()))])
+        open_read_only(address, [Schema(part="notes", steps=(*NOTES.steps, ("DROP TABLE note",)))])
+    indexed = Schema(part="notes", steps=(*NOTES.steps, ("CREATE INDEX note_by_text ON note (text)",)))
+    with open_read_only(address, [indexed]) as looking:
+        assert numbers(looking) == [1]
 
 
 def test_nothing_is_asked_that_a_cluster_lacks(address: str, monkeypatch: pytest.MonkeyPatch) -> None:
