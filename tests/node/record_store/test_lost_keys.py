@@ -17,6 +17,7 @@ from node.store.sqlite import SqliteDatabase
 from pledger.protocol.procedures import parse_names
 from pledger.protocol.submission import Submission
 from tests.support.agencies import found_agencies, mark, records_of
+from tests.support.school import School, end_slip, key_record
 from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person, take
 
 
@@ -161,3 +162,23 @@ def test_a_reading_that_no_key_opens_does_not_hold_up_those_after_it(local: Agen
     assert isinstance(Person(agency, local.node).read(anna[2].hash), Record)
     entered = local.node.records.enter_journal(NOW_MS + 2 * HOUR_MS)
     assert entered is not None and (entered.rows, entered.kept_back) == (1, 1)
+
+
+def test_an_ended_slip_stays_ended_after_the_newer_keys_came_back(school: School, tmp_path: Path) -> None:
+    """The pupil's summary is written again while the end of the slip cannot be decrypted."""
+    keys = school.agency.log_path.with_name("keys.db")
+    father = school.print_slip("anna")
+
+    def restart(*copies: tuple[Path, Path]) -> None:
+        school.node.close()
+        for source, target in copies:
+            shutil.copy(source, target)
+        school.node = father.node = school.agency.node()
+
+    restart((keys, tmp_path / "older"))
+    end_slip(school, key_record(school, father))
+    school.node.records.enter_journal(NOW_MS + HOUR_MS)
+    restart((keys, tmp_path / "newer"), (tmp_path / "older", keys))
+    school.print_slip("anna", "mother")
+    restart((tmp_path / "newer", keys))
+    assert father.ask("slip_state")["state"] == "ended"
