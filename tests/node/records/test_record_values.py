@@ -34,3 +34,13 @@ def test_alike_records_are_merged_only_on_request_and_lose_nothing(school: Schoo
     assert list(lengthened(short)) == long
     assert not any("more" in value for value in long), "a page of 0.1.0 would show too few records"
     assert len(codec.encode(short)) * 2 < len(codec.encode(long))
+
+
+def test_a_record_is_credited_to_the_role_that_may_write_it(school: School, parent: Parent) -> None:
+    """The teacher's older grant names marks too, but only to read them."""
+    for role in ("deputy_head", "class_teacher"):
+        school.take(school.agency.grant("teacher", role=role))
+    new = mark("anna", "history", number=77)
+    school.enter(new, by="teacher", number=77)
+    (shown,) = (value for value in parent.see()["records"] if value["record"] == new.hash)
+    assert shown["author"]["role"] == "class_teacher"
