@@ -33,7 +33,8 @@ from pledger.workspace.families import shares as sharing
 from pledger.workspace.families.forms import EnteredRequest, countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_certificate, make_slips
 from pledger.workspace.store.hidden import HIDDEN, SHOWN_AGAIN
-from pledger.workspace.sync.node_recovery import LOSS_REPORT, REQUESTS
+from pledger.workspace.sync.family_news import LOSS_REPORT
+from pledger.workspace.sync.node_recovery import REQUESTS
 from tests.support.agencies import Agency, Nodes, ServedNode
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of

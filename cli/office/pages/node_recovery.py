@@ -15,8 +15,8 @@ from pledger.i18n import say
 from pledger.protocol.restore import SlipList
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.sync.family_news import LOSS_REPORT
 from pledger.workspace.sync.node_recovery import (
-    LOSS_REPORT,
     UNRECORDED_PUPILS,
     ask_slips,
     confirm_slips,

@@ -22,16 +22,14 @@ from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_refusal
 from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
 from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
-from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
+from pledger.workspace.store.encrypted import SealedStore, SealedTable
 from pledger.workspace.store.hidden import PROOFS
-from pledger.workspace.sync.family_news import news_about
+from pledger.workspace.sync.family_news import LOSS_REPORT, news_about
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 from pledger.workspace.sync.session import Session
 
 REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
 """The requests that this key has signed or confirmed, by the id of what this key has signed."""
-LOSS_REPORT = SealedValue("loss_report", LossReport)
-"""What the node said last about its losses."""
 UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
 """For the id of a loss, the pseudonyms of the pupils whose requests the node could not record again."""
 
@@ -66,11 +64,11 @@ def fetch_losses(session: Session) -> LossReport:
     return LOSS_REPORT.read(session.store)
 
 
-def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> bool:
+def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> None:
     """Send a restored node all that this key has signed for families, and the proofs of erasures.
 
-    If the node ``has_all_entries`` again, tell the node that this is all. Returns False after an error; the
-    next command then begins again.
+    If the node ``has_all_entries`` again, tell the node that this is all. After an error the next
+    command begins again.
     """
     try:
         groups = kept_requests(session.store)
@@ -80,7 +78,8 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
         if has_all_entries:
             session.ask(partial(say_resent, report))
     except (Unreachable, ProblemAnswer, Malformed, VerificationError):
-        return False
+        return
+    session.note_resent()
     if groups:
         session.screen.tell(News(code="node.restored", found=day_of(report.day).isoformat()))
     if unrecorded:
@@ -88,7 +87,6 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
         session.screen.tell(news_about("node.unrecorded", list(pupils)))
         UNRECORDED_PUPILS.put(session.store, {report.loss: tuple(dict.fromkeys(unrecorded))})
     fetch_losses(session)  # the office shows what the school still waits for
-    return True
 
 
 def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
