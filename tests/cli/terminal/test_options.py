@@ -1,0 +1,75 @@
+"""A common option counts wherever it is typed, or is refused. It is never ignored."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import click
+import pytest
+from click.testing import CliRunner, Result
+
+from cli.main import pledger
+from cli.terminal import output
+from pledger.i18n import current
+from tests.support.advised_options import all_commands
+
+GROUPS = [path for path, found in all_commands().items() if path and isinstance(found, click.Group)]
+COMMANDS = [path for path, found in all_commands().items() if not isinstance(found, click.Group)]
+
+
+@pytest.fixture
+def received(path: str, monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
+    """What the command gets in each run. The command itself does nothing, and needs no arguments."""
+    runs = list[dict[str, Any]]()
+
+    def note(home: Path | None = None, **_: object) -> None:
+        runs.append({"--home": str(home), "--lang": current(), "--json": output.is_json_wanted()})
+
+    command = all_commands()[path]
+    monkeypatch.setattr(command, "callback", note)
+    for param in command.params:
+        monkeypatch.setattr(param, "required", False)
+        if param.name == "agency_dir":
+            monkeypatch.setattr(param, "default", ".")
+    return runs
+
+
+def typed(*words: str) -> Result:
+    return CliRunner().invoke(pledger, words, env={"PLEDGER_HOME": "default", "PLEDGER_LANG": "en"})
+
+
+def test_the_program_has_no_further_option() -> None:
+    assert {param.opts[0] for param in pledger.params} == {"--version", "--home", "--lang", "--json"}
+
+
+@pytest.mark.parametrize("path", COMMANDS)
+def test_a_common_option_works_before_and_after_each_command(
+    path: str, received: list[dict[str, Any]]
+) -> None:
+    words, known = path.split(), {name for param in all_commands()[path].params for name in param.opts}
+    for option, *value in (["--home", "other"], ["--lang", "ru"], ["--json"]):
+        for place in range(len(words) + 1):
+            received.clear()
+            done = typed(*words[:place], option, *value, *words[place:])
+            if option not in known or (option == "--home" and 0 < place < len(words)):
+                assert (done.exit_code, received) == (output.USAGE, []) and option in done.stderr
+            else:
+                assert [run[option] for run in received] == (value or [True]), done.output
+
+
+@pytest.mark.parametrize("path", ["append"])
+def test_two_different_workspaces_are_refused(path: str, received: list[dict[str, Any]]) -> None:
+    assert typed("--home", "one", path, "--home", "other").exit_code == output.USAGE and not received
+    assert typed("--home", "one", path, "--home", "one").exit_code == output.DONE
+
+
+@pytest.mark.parametrize("path", GROUPS)
+def test_a_group_without_a_command_shows_its_help(path: str) -> None:
+    for language in ((), ("--lang", "ru")):
+        done = typed(*path.split(), *language)
+        assert (done.exit_code, done.stdout) == (output.USAGE, "")
+        assert done.stderr.split() == typed(*path.split(), *language, "--help").stdout.split()
+        assert len(done.stderr.splitlines()) > 5
+    assert json.loads(typed(*path.split(), "--json").stdout)["exit_code"] == output.USAGE
