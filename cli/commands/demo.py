@@ -195,9 +195,11 @@ class DemoRun:
 
     def start(self, name: str, *words: str) -> None:
         """Start a pledger command as a separate process with the log file ``NAME.log``."""
+        command, environment = system.python_child("pledger", words, os.environ)
         with open_to_append(self.directory / f"{name}.log") as log:
             self.processes[name] = subprocess.Popen(
-                [sys.executable, "-m", "pledger", *words],
+                command,
+                env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=log,

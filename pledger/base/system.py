@@ -22,7 +22,7 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO, TextIO, TypeAlias
 
@@ -146,6 +146,18 @@ def forget_cached(stream: BinaryIO) -> None:
     """Let the next reads of a synced file come from the disk, where the system can do that."""
     if sys.platform == "linux":
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def python_child(
+    module: str, words: Sequence[str], variables: Mapping[str, str]
+) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment that run one of our modules in a child process.
+
+    The child imports from where this process does. With a plain ``python -m`` it would prefer the files in
+    the current folder, which may be the folder of a browser's downloads.
+    """
+    paths = [str(Path(__file__).parents[2]), *filter(None, sys.path)]
+    return [sys.executable, "-P", "-m", module, *words], {**variables, "PYTHONPATH": os.pathsep.join(paths)}
 
 
 def give_to_owner(made: Path | int, folder: Path) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,7 +15,7 @@ import msgspec
 
 from ledger.sentence import Sentence, unpack
 from pledger.base.files import disk_errors
-from pledger.base.system import WITHOUT_WINDOW
+from pledger.base.system import WITHOUT_WINDOW, python_child
 from pledger.errors import no_list
 from pledger.imports.formats import ReadResult
 from pledger.imports.sheet import Sheet
@@ -64,15 +63,15 @@ def read_sheets(data: bytes, file: str, encoding: str = "") -> FileSheets:
 
 def run_child(data: bytes, file: str, encoding: str) -> bytes:
     """Run `pledger.imports.formats.outcome_of` in a child process; raise `ListMalformed` at a limit."""
-    paths = [str(Path(__file__).parents[2]), *filter(None, sys.path)]
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PLEDGER_")}
+    command, environment = python_child("pledger.imports.formats", [str(MEMORY_BYTES_MAX)], variables)
     request = msgspec.json.encode([file.encode(errors="replace").decode(), encoding])
     try:
         return subprocess.run(
-            [sys.executable, "-P", "-m", "pledger.imports.formats", str(MEMORY_BYTES_MAX)],
+            command,
             input=request + b"\n" + data,
             capture_output=True,
-            env={**variables, "PYTHONPATH": os.pathsep.join(paths)},  # the parent's modules
+            env=environment,
             timeout=TIME_S_MAX,
             check=True,
             creationflags=WITHOUT_WINDOW,
