@@ -13,10 +13,10 @@ from ledger.governance.authorization import Author, judge_author, last_day_witho
 from ledger.governance.events import parse_scope
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
-from ledger.records.rights import mark_of
+from ledger.records.rights import is_person, mark_of
 from ledger.rules import violation
 from ledger.schema.record_types import is_withdrawal
-from ledger.schema.vocabulary import MISFILED
+from ledger.schema.vocabulary import MISFILED, Scope
 from ledger.sentence import Sentence, pack
 from node.contents.admission import opened_scopes
 from node.records.disputes import Dispute, Disputes
@@ -120,23 +120,40 @@ class StaffQuestions:
                     rows.append([key, scope.role, scope.unit, list(scope.kinds), *days])
         return rows
 
+    def may_restore(self, author: Author, key: bytes) -> bool:
+        """Return whether an author may have the secret that opens the backups which ``key`` has made.
+
+        A backup is put back under a new key if the old key is revoked. So the school's other keys get the
+        secret too, but a feed never gets that of a person.
+        """
+        made_by = self._scopes_ever(key)
+        is_of_person = any(map(is_person, made_by))
+        return key == author.key or any(
+            scope.unit in {its.unit for its in made_by} and (is_person(scope) or not is_of_person)
+            for scope in opened_scopes(self.access.bodies, author)
+        )
+
     def _entries_of_school(self, author: Author, entries: Sequence[bytes]) -> list[bytes]:
         """Return the ids of the ``entries`` signed by ``author`` or by a colleague at the same
         school.
 
         Colleagues have copies of each other's entries. A key still counts after it was lost or revoked.
         """
-        bodies, grants = self.access.bodies, self.access.sequencer.state.authority.grants
-        units = {scope.unit for scope in opened_scopes(bodies, author)}
+        units = {scope.unit for scope in opened_scopes(self.access.bodies, author)}
 
         @cache
         def is_of_school(key: bytes) -> bool:
             """Return whether a key is the author's, or ever had a right at a school of the author."""
-            openings = filter(None, (bodies.scope(placed.grant.scope) for placed in grants.get(key, ())))
-            return key == author.key or any(parse_scope(opening).unit in units for opening in openings)
+            return key == author.key or any(scope.unit in units for scope in self._scopes_ever(key))
 
         leaves = ((entry_id, self.access.sequencer.leaf_of(entry_id)) for entry_id in entries)
         return [entry_id for entry_id, leaf in leaves if leaf and is_of_school(leaf.header.author)]
+
+    def _scopes_ever(self, key: bytes) -> list[Scope]:
+        """Return the rights of all grants of a key, also of those that have ended or were revoked."""
+        grants = self.access.sequencer.state.authority.grants.get(key, ())
+        openings = (self.access.bodies.scope(placed.grant.scope) for placed in grants)
+        return [parse_scope(opening) for opening in openings if opening]
 
     def check_records(
         self, asked: Envelope, records: Sequence[Record], author: Author, hour: int
