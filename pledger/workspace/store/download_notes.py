@@ -6,14 +6,24 @@ beginning of each record's hash, but no content. It stays until a person says th
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+import hashlib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
 
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.hidden import HIDDEN
 
 _PREFIX_BYTES = 8
 """Enough to tell a school's records apart. A clash would only name a file too many."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordFile:
+    """The content of a file with records. `pledger.workspace.reports.export.hand_out` saves it."""
+
+    data: bytes = field(repr=False)
+    hashes: Sequence[bytes]
+    """Hashes of the records in the file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,9 +56,10 @@ def read_downloads(store: SealedStore) -> tuple[DownloadNote, ...]:
     return _NOTES.read(store)
 
 
-def note_download(store: SealedStore, name: str, day: str, digest: bytes, hashes: Iterable[bytes]) -> None:
-    """Remember a file with the records of these ``hashes``. Call this before the file is handed out."""
-    prefixes = b"".join(record_hash[:_PREFIX_BYTES] for record_hash in hashes)
+def note_download(store: SealedStore, name: str, day: str, file: RecordFile) -> None:
+    """Remember a file that is about to leave the workspace."""
+    prefixes = b"".join(record_hash[:_PREFIX_BYTES] for record_hash in file.hashes)
+    digest = hashlib.sha256(file.data).digest()
     add_downloads(store, [DownloadNote(name=name, day=day, digest=digest, prefixes=prefixes)])
 
 

@@ -236,7 +236,7 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
     new = clerk_of(clerk.agency, clerk.home.with_name("new"), "new")
     with at_work(colleague) as session:
         add_colleague(session, bytes.fromhex(new.key), "the same with a new key")
-        data = file_for(session, bytes.fromhex(new.key))
+        data = file_for(session, bytes.fromhex(new.key)).data
     with at_work(new) as session:
         with pytest.raises(VerificationError, match="not added"):
             add_file(session, data)
@@ -248,7 +248,7 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
 def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
     """An examination office gets only the chosen classes, with their pseudonyms."""
     with at_work(clerk) as session:
-        data = names_for(session, bytes.fromhex(colleague.key), [(UNIT, "7б")])
+        data = names_for(session, bytes.fromhex(colleague.key), [(UNIT, "7б")]).data
     with at_work(colleague) as session:
         assert add_file(session, data, bytes.fromhex(clerk.key)).entries == 0
     assert list(colleague.register().pupils) == ["7b-01"]
@@ -415,7 +415,7 @@ def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Cle
     """A class register that names a portfolio twice could not be opened again."""
     with at_work(clerk) as session:
         whole = open_colleague_file(
-            file_for(session, bytes.fromhex(colleague.key)), key("district colleague")
+            file_for(session, bytes.fromhex(colleague.key)).data, key("district colleague")
         )
     first = replace(whole.pupils[0], local_id="7a-77")
     data = sealed(

@@ -253,7 +253,7 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
     with at_work(school.clerk) as session:
         for_feed, everything = file_for(session, school.feed.signer.public_key), session.outbox.entries()
     with at_work(school.feed) as session:
-        assert add_file(session, for_feed).entries == 0
+        assert add_file(session, for_feed.data).entries == 0
         exchange(session)
         assert session.shared.entries() == []
         session.shared.update(*everything)  # as if the feed had stolen a copy

@@ -199,7 +199,7 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
     new_clerk.enrol("--offline")
     pseudonyms = new_clerk.register().pseudonyms()
     with at_work(new_clerk) as session:
-        data = file_for(session, session.signer.public_key)
+        data = file_for(session, session.signer.public_key).data
     with writing(new_clerk.workspace.database_path) as database:
         database.execute("DELETE FROM entries")
     assert new_clerk.register().pseudonyms() == {}
