@@ -25,6 +25,7 @@ from cli.terminal.options import (
     FOLDER,
     HEX32,
     Decorated,
+    as_folder_owner,
     command,
     directory_option,
     group,
@@ -50,6 +51,7 @@ from node.admin.restore import (
 )
 from node.admin.store_copy import copy_stores
 from node.directory.config import FILE_NAME, load_config
+from node.service.folder import check_root_meets_no_link
 from pledger.errors import Usage
 
 
@@ -70,6 +72,7 @@ def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated
     help="How many backups stay in the folder, with the new one.",
 )
 @passphrase_option
+@as_folder_owner
 def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase_file: Path | None) -> None:
     """Back up a node, even while it runs, and update the copy of its keys.
 
@@ -78,6 +81,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
 
     All data is checked first, and the file is read back. Only then are older backups deleted.
     """
+    check_root_meets_no_link(directory)
     config, time = load_config(directory), now()
     if not folder.is_dir():
         raise Usage("{folder} is not a folder: is the disk for backups mounted?", folder)
@@ -123,6 +127,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
 @passphrase_option
 @root_passphrase_option
 @yes_option
+@as_folder_owner
 def restore_node(
     file: Path | None,
     keys: Path | None,
@@ -150,6 +155,7 @@ def restore_node(
             raise Usage("--check is for a backup: give FILE and --keys")
         _check_backup(file, keys, directory, passphrase_file)
         return
+    check_root_meets_no_link(directory)
     check_stopped(directory)
     root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
@@ -271,6 +277,7 @@ def _time_text(seconds: int) -> str:
     default="",
     help="A second empty database for the keys, best on another server.",
 )
+@as_folder_owner
 def copy(directory: Path, log_store: str, key_store: str) -> None:
     """Move a stopped node to a PostgreSQL server, or without URLs back into files.
 

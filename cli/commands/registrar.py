@@ -33,6 +33,7 @@ from cli.terminal.options import (
     LOG_PLACE,
     Decorated,
     about_options,
+    as_folder_owner,
     command,
     default_directory,
     home_option,
@@ -97,6 +98,7 @@ def agency_options(function: Decorated) -> Decorated:
 @click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
 @agency_options
 @passphrase_option
+@as_folder_owner
 def grant_command(
     key: bytes,
     role: str,
@@ -173,6 +175,7 @@ def _advise_second_key(unit: str) -> None:
 @yes_option
 @agency_options
 @passphrase_option
+@as_folder_owner
 def renew_command(
     school: str | None,
     until: datetime.date,
@@ -241,6 +244,7 @@ def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.da
 @click.option("--suspect-from", type=LOG_PLACE, help="Entries of the key from here on are marked suspect.")
 @agency_options
 @passphrase_option
+@as_folder_owner
 def revoke_command(
     key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
 ) -> None:
@@ -283,6 +287,7 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
 @passphrase_option
+@as_folder_owner
 def list_command(agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None) -> None:
     """Show who was granted and revoked, from the agency's public log (checked as it is read).
 

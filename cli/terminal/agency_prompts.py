@@ -19,6 +19,7 @@ from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_ke
 from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.folder import ROOT_KEY_FILE
+from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.errors import Usage
 from pledger.i18n import say
@@ -39,9 +40,10 @@ registrar_option = click.option(
 
 def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     """Return the root key in a key file; raise `Usage` before asking if the file has no root key."""
-    check_root_key_file(path)
     what = say("the root key in {path}", path)
-    return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
+    with system.as_caller():
+        check_root_key_file(path)
+        return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
 
 
 def unlock_agency_root(

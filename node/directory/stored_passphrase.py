@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from pledger.base.files import replace_file
+from pledger.base import system
+from pledger.base.files import check_no_links, replace_file
 from pledger.base.keyfile import read_passphrase
 
 
@@ -21,7 +22,10 @@ def stored_passphrase_path(directory: Path) -> Path:
 def read_stored_passphrase(directory: Path) -> str | None:
     """Return the stored passphrase of the node in ``directory``; None if this user can read no such file."""
     path = stored_passphrase_path(directory)
-    return read_passphrase({}, path) if os.access(path, os.R_OK) else None
+    with system.as_caller():
+        if system.is_root():
+            check_no_links([path], allows_roots_own=True)
+        return read_passphrase({}, path) if os.access(path, os.R_OK) else None
 
 
 def store_passphrase(directory: Path, passphrase: str) -> None:

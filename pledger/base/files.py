@@ -232,6 +232,21 @@ def sync_folders(paths: Iterable[Path]) -> None:
             system.sync_folder(folder)
 
 
+def check_no_links(paths: Iterable[Path], *, allows_roots_own: bool) -> None:
+    """Raise `StoreError` if one of the paths is a link. Root calls this for the files of a node.
+
+    A link can be swapped in after the check, so this is only a second defence beside `system.as_owner`.
+    """
+    for path in paths:
+        with disk_errors(path):
+            if path.is_symlink() and not (allows_roots_own and path.lstat().st_uid == 0):
+                raise StoreError(
+                    "{path} is a link, and root follows no links in a node's folder: find out who made "
+                    "it, and put the file or folder itself in its place",
+                    path,
+                )
+
+
 def read_file(path: Path, *, bytes_max: int) -> bytes:
     """Return the content of ``path``.
 

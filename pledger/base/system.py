@@ -37,6 +37,7 @@ if sys.platform == "win32":
     import msvcrt
 else:
     import fcntl
+    import pwd
     import resource
 
 End: TypeAlias = tuple[str, int]
@@ -180,6 +181,81 @@ def give_to(path: Path, user: int, group: int) -> None:
 def is_root() -> bool:
     """Return whether this process runs as root."""
     return sys.platform != "win32" and os.geteuid() == 0
+
+
+def has_root_rights() -> bool:
+    """Return whether this process runs as root, or only works `as_owner` for now."""
+    return sys.platform == "linux" and 0 in os.getresuid()
+
+
+@contextlib.contextmanager
+def as_owner(folder: Path) -> Iterator[None]:
+    """Let root run the block as the user who owns ``folder``, or else the folder in which it will be made.
+
+    That user can put links into the folder, and paths into its settings, which would lead root anywhere.
+    Programs that the block starts cannot become root again. Root stays root if its own folders above, such as
+    /root, keep the owner out.
+    """
+    user, group = _controlling_ids(folder.absolute()) if is_root() else (0, 0)
+    with _as_user(user, group) if user else contextlib.nullcontext():
+        yield
+
+
+@contextlib.contextmanager
+def as_caller() -> Iterator[None]:
+    """Be root again inside `as_owner`, to read a secret that the folder's owner must not read."""
+    with _as_user(0, 0) if has_root_rights() and not is_root() else contextlib.nullcontext():
+        yield
+
+
+def _controlling_ids(folder: Path) -> tuple[int, int]:
+    """Return user and group of the nearest existing folder. Another user's link counts as that user's."""
+    nearest = next(place for place in (folder, *folder.parents) if place.is_symlink() or place.is_dir())
+    status = nearest.lstat()
+    if status.st_uid == 0 and nearest.is_dir():
+        status = nearest.stat()
+    for above in reversed(nearest.parents):
+        gate = above.stat()
+        if gate.st_uid != 0:  # the owner could change the mode of this folder, and of all below
+            break
+        if not gate.st_mode & 0o011:
+            return 0, 0
+    return status.st_uid, status.st_gid
+
+
+@contextlib.contextmanager
+def _as_user(user: int, group: int) -> Iterator[None]:
+    """Run the block, and all threads meanwhile, as another user.
+
+    Without HOME, libraries look for files such as ``~/.pgpass`` in that user's own home folder.
+    """
+    if sys.platform == "linux":
+        before, home = (os.geteuid(), os.getegid(), os.getgroups()), os.environ.pop("HOME", None)
+        try:
+            _become(user, group, _groups_of(user, group))
+            yield
+        finally:
+            _become(*before)
+            os.environ.update({"HOME": home} if home else {})
+    else:
+        yield
+
+
+def _become(user: int, group: int, groups: Sequence[int]) -> None:
+    """Change all ids but the saved user id, which lets this process return to root."""
+    if sys.platform == "linux":
+        os.seteuid(0)
+        os.setgroups(groups)
+        os.setresgid(group, group, group)
+        os.setresuid(user, user, 0)
+
+
+def _groups_of(user: int, group: int) -> list[int]:
+    """Return the groups that a user has after logging in. A container's user may have no account."""
+    if sys.platform == "linux":
+        with contextlib.suppress(KeyError):
+            return os.getgrouplist(pwd.getpwuid(user).pw_name, group)
+    return [group]
 
 
 def unprivileged_ids(folder: Path) -> tuple[int, int] | tuple[None, None]:
