@@ -20,8 +20,19 @@ from tests.support.disk_failures import small_disk
 from tests.support.home_folder import empty_home
 from tests.support.postgres_server import place, postgres
 from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
+from tests.support.unforeseen import nothing_unforeseen, unforeseen
 
-__all__ = ["fetched_tweetnacl", "nodes", "place", "postgres", "small_disk", "with_tweetnacl", "without_npm"]
+__all__ = [
+    "fetched_tweetnacl",
+    "nodes",
+    "nothing_unforeseen",
+    "place",
+    "postgres",
+    "small_disk",
+    "unforeseen",
+    "with_tweetnacl",
+    "without_npm",
+]
 
 pytest.register_assert_rewrite("tests.support.both_verifiers")
 

@@ -13,6 +13,7 @@ from typing import Any
 from ledger.errors import Conflict, MissingData, Refused, StoreError, VerificationError, WrongPassphrase
 from ledger.rules import RULES
 from ledger.sentence import Sentence
+from pledger.base.failures import Unforeseen
 from pledger.base.system import as_typed
 from pledger.errors import (
     LINE_DOUBTS,
@@ -245,6 +246,10 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         )
     ),
     MissingData: Advice(terminal=Sentence("get what is missing and ask again")),
+    Unforeseen: Advice(
+        terminal=Sentence("this is no verdict on your data; report this message to the makers of pledger"),
+        page_todo=Sentence("Nothing that you signed is lost. Show this message to your IT support."),
+    ),
     OSError: Advice(terminal=Sentence("check the path, the disk and the permissions")),
 }
 """The first class that fits counts. Other errors need no advice, or have it in their message."""

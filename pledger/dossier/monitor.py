@@ -22,6 +22,7 @@ from ledger.rules import RULES
 from ledger.sentence import Sentence, unpack
 from ledger.verify.changes import log_changes, roster_changes
 from ledger.verify.rosters import read_checked_rosters
+from pledger.base.failures import contained
 from pledger.base.files import make_folder, open_to_append
 from pledger.base.system import held
 from pledger.dossier.publishing import RIVALS, publish
@@ -121,7 +122,8 @@ class Monitor:
         for url in urls:
             if url not in found.asked:
                 try:
-                    self._take(url, found, lambda rosters: None)
+                    with contained("peer"):
+                        self._take(url, found, lambda rosters: None)
                 except StoreError:
                     raise
                 except VerificationError as error:

@@ -14,6 +14,8 @@ from random import Random
 from threading import Lock
 from typing import Protocol, TypeVar
 
+from ledger.errors import LedgerError
+from pledger.base import failures
 from pledger.protocol.messages import Procedure, Request, Response, Unreachable, check_sender
 
 Result = TypeVar("Result")
@@ -66,7 +68,9 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
     """Run a procedure against a node; return the procedure's result, or raise the procedure's error.
 
     An answer that did not come from the node counts as no answer: `check_sender` recognises such answers.
+    So does an answer that causes an unforeseen exception, in the transport or in the procedure.
     """
+    request = None
     try:
         request = next(procedure)
         while True:
@@ -80,6 +84,12 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
     except StopIteration as stop:
         result: Result = stop.value
         return result
+    except Exception as error:
+        if request is None or isinstance(error, LedgerError):
+            raise
+        raise Unreachable(
+            "the answer from {url} cannot be read: {reason}", url, failures.note("peer", error)
+        ) from error
 
 
 class CancelSwitch:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 from cli.office.web.answers import Page, page
 from cli.terminal.advice import advice_for_code, advice_for_error, worded
 from cli.terminal.output import text_of
 from ledger.errors import LedgerError
+from pledger.base.failures import Unforeseen
 from pledger.errors import PROBLEMATIC, CellProblem, DamagedWorkspace
 from pledger.i18n import say, translated
 from pledger.protocol.messages import ProblemAnswer, Unreachable
@@ -29,6 +29,8 @@ class ErrorMessage:
 
 def describe_error(error: BaseException) -> ErrorMessage:
     """Return the text and the advice for an error."""
+    if not isinstance(error, LedgerError | OSError):
+        error = Unforeseen(error)
     advice = advice_for_error(error)
     todo = translated(advice.page_todo)
     if isinstance(error, DamagedWorkspace):
@@ -38,17 +40,8 @@ def describe_error(error: BaseException) -> ErrorMessage:
     if "author.late" in codes:  # the table's advice promises to send a list, but there may be none
         text = translated(advice_for_code("author.late").page_text)
         return ErrorMessage(text=text, todo=say("Ask the registrar to renew them."))
-    if isinstance(error, LedgerError | OSError):
-        text = translated(advice.page_text) or text_of(error)
-        return ErrorMessage(text=text, todo=todo, problems=tuple(map(worded, problems)))
-    trace = error.__traceback__
-    while trace is not None and trace.tb_next is not None:
-        trace = trace.tb_next
-    where = f"{Path(trace.tb_frame.f_code.co_filename).name}:{trace.tb_lineno}" if trace else ""
-    return ErrorMessage(
-        text=say("The program has failed ({error}, {where})", type(error).__name__, where),
-        todo=say("Nothing that you signed is lost. Show this message to your IT support."),
-    )
+    text = translated(advice.page_text) or text_of(error)
+    return ErrorMessage(text=text, todo=todo, problems=tuple(map(worded, problems)))
 
 
 def page_about(error: BaseException, **values: Any) -> Page:

@@ -13,11 +13,13 @@ from types import SimpleNamespace
 import pytest
 
 from cli.commands import watch
+from pledger.base.failures import Work
 from pledger.protocol.invitation import Invitation, invitation_to
 from tests.support.forked_logs import work
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with
+from tests.support.unforeseen import break_function
 from tests.support.web_pages import SilentFileServer
 
 
@@ -66,3 +68,15 @@ def test_a_lasting_monitor_says_each_thing_once(tmp_path: Path, monkeypatch: pyt
         said = say(*words, "--every", 600, code=None)
     assert pauses == [600] * 4 and said.count("entries in the copy") == 2
     assert said.count("doubt: ") == said.count("new: sport: new entries: 1") == 1
+
+
+@pytest.mark.slow
+def test_an_exception_about_the_files_of_a_node_is_a_doubt(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, unforeseen: dict[Work, int]
+) -> None:
+    with served(World(("sport",)), tmp_path / "served") as invitation:
+        words = ("watch", tmp_path / "watched", invitation, "--silent-days", 100_000)
+        ask(*words, code=None)
+        break_function(monkeypatch, "pledger.dossier.monitor.publish")
+        found = ask(*words, code=3)
+    assert {seen["code"] for seen in found["observations"]} == {"unanswered"} and unforeseen["peer"]

@@ -1,0 +1,79 @@
+"""Keeps an exception that nobody has foreseen inside the request or the peer that caused it.
+
+The work for one request or one peer runs in `contained`. Any exception there, also a failed ``assert``,
+becomes a `LedgerError`, and then takes the way of a full disk: an open transaction is rolled back, the asker
+gets a problem document, the peer gets a pause. ``docs/adr/0020-what-ends-a-node.md`` says what still ends a
+node.
+
+The text of such an exception is never shown or logged, because it may quote a record or a stranger's bytes.
+Like the log, the counts belong to the process.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import time
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from threading import Lock
+from typing import Literal, TypeAlias
+
+from ledger.errors import LedgerError
+from pledger.base import jsonlog
+
+Work: TypeAlias = Literal["request", "peer", "other"]
+"""For whom the program was working. A peer is any node, witness or folder that this program asks."""
+
+REPEAT_S = 3600.0
+"""Seconds before the same exception from the same line is logged again."""
+FRAMES_MAX = 20
+"""Most calls that the log names, from the innermost."""
+
+_counts: dict[Work, int] = {"request": 0, "peer": 0, "other": 0}
+_logged_at: dict[tuple[Work, str], float] = {}
+_lock = Lock()
+
+
+class Unforeseen(LedgerError):
+    """The program has met an exception that it does not expect. This says nothing about the data."""
+
+    def __init__(self, error: BaseException) -> None:
+        """Name the class of ``error``, and the line that raised it."""
+        super().__init__("The program has failed ({error}, {where})", type(error).__name__, _calls(error)[-1])
+
+
+@contextmanager
+def contained(work: Work) -> Iterator[None]:
+    """Let only a `LedgerError` leave the block: `note` any other exception, and raise `Unforeseen`."""
+    try:
+        yield
+    except LedgerError:
+        raise
+    except Exception as error:
+        raise note(work, error) from error
+
+
+def note(work: Work, error: BaseException) -> Unforeseen:
+    """Count an exception, and log it unless that was done lately; return the error that stands for it."""
+    unforeseen, now = Unforeseen(error), time.monotonic()
+    with _lock:
+        _counts[work] += 1
+        if now - _logged_at.get((work, str(unforeseen)), -math.inf) >= REPEAT_S:
+            _logged_at[work, str(unforeseen)] = now
+            name = type(error).__name__
+            jsonlog.event("unforeseen", level=logging.ERROR, work=work, error=name, calls=_calls(error))
+    return unforeseen
+
+
+def counts() -> dict[Work, int]:
+    """Return how many exceptions this process has noted, for each kind of work."""
+    return dict(_counts)
+
+
+def _calls(error: BaseException) -> list[str]:
+    """Return file and line of the calls that led to an exception, the innermost last."""
+    frames = list(traceback.walk_tb(error.__traceback__))[-FRAMES_MAX:]
+    return [f"{Path(frame.f_code.co_filename).name}:{line}" for frame, line in frames] or ["?"]
