@@ -39,6 +39,10 @@ groups:
         expr: increase(pledger_refusals_total[1d]) > 100 or (pledger_refusals_total > 100 unless pledger_refusals_total offset 1d)
         annotations:
           summary: "{{ $labels.rule }} refused {{ $value }} submissions within a day"
+      - alert: ProgramFailed
+        expr: increase(pledger_unforeseen_total[1d]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} has met an error that the program does not expect ({{ $labels.work }})"
       - alert: ErasureLate
         expr: pledger_erasures_late > 0
         for: 3h

@@ -39,6 +39,7 @@ from node.witness.pinning import can_certify
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
 
@@ -358,7 +359,8 @@ class Cosigning:
     async def _ask(self, agency: str, peer: _WitnessState, pending: PendingCheckpoint) -> None:
         """Ask a witness to cosign the chosen checkpoint; after a failure, schedule the next attempt."""
         try:
-            answer = await self._ask_once(agency, peer, pending)
+            with contained("peer"):
+                answer = await self._ask_once(agency, peer, pending)
             peer.is_silent = False
         except LedgerError as error:
             answer = RetryAnswer(min(retry_after_s(error), RETRY_AFTER_MAX_S), str(error))

@@ -29,6 +29,7 @@ from node.replicas.replica import Replica, fetch_opening, pull_certified
 from node.replicas.replicas import Replicas
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.dossier.archive import listed_branches, listed_eras
 from pledger.dossier.sources import DirectorySource
 from pledger.protocol.environment import Environment
@@ -72,10 +73,11 @@ class FolderPulls:
         while True:
             alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
             try:
-                shown = await self._env.run_in_thread(_folder_digest, source)
-                if shown != seen:
-                    new = await self._pull_logs(source)
-                    jsonlog.event("folder.took", folder=str(folder), leaves=new)
+                with contained("peer"):
+                    shown = await self._env.run_in_thread(_folder_digest, source)
+                    if shown != seen:
+                        new = await self._pull_logs(source)
+                        jsonlog.event("folder.took", folder=str(folder), leaves=new)
             except LedgerError as error:
                 shown = f"failed: {error}"  # tried again, but logged only once
                 if shown != seen:
@@ -190,7 +192,8 @@ class FolderPulls:
         """Note why a log cannot be fetched, for the node's status. The other logs are fetched all the
         same."""
         try:
-            yield
+            with contained("peer"):
+                yield
         except StoreError:
             raise
         except LedgerError as error:

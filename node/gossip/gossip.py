@@ -44,6 +44,7 @@ from node.own_log.own_log import OwnLog
 from node.rate_limits import Rate, TokenBuckets
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
 from pledger.protocol.heads import WAIT_MAX_S, HeadList, HeadRow, merge
 from pledger.protocol.messages import Unreachable
@@ -150,7 +151,8 @@ class Gossip:
             is_known = self._shown.list_of(agency) is not None
             asked_at, wait_s = loop_time(), min(WAIT_MAX_S, int(left) + 1)
             try:
-                is_news = await self._poll(agency, wait_s)
+                with contained("peer"):
+                    is_news = await self._poll(agency, wait_s)
             except LedgerError as error:
                 if self._client.backoff.failures(agency) == 0:
                     jsonlog.fault("watch.failed", error, agency=agency)

@@ -24,6 +24,7 @@ from node.replicas.published import PublishedFiles
 from node.store.log_stores import LogStores
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import Request
 
@@ -127,7 +128,8 @@ class OutsideWitnesses:
         """Ask one witness; after a failure, note the reason and let the witness pause."""
         try:
             async with asyncio.timeout(ANSWER_S):
-                witness.line = await self._fetch_cosignature(name, witness, note, checkpoint)
+                with contained("peer"):
+                    witness.line = await self._fetch_cosignature(name, witness, note, checkpoint)
             witness.cosigned, witness.old, witness.failure = checkpoint, checkpoint.size, None
         except TimeoutError:
             witness.failure = MissingData("it took too long")

@@ -29,6 +29,7 @@ from ledger.errors import LedgerError
 from ledger.origin import Origin
 from node.replicas.replica import PULL_BUNDLES_MAX
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.heads import HeadRow
 from pledger.protocol.messages import OtherAnswer, ProblemAnswer, ProblemDocument, Unreachable
 
@@ -171,7 +172,7 @@ class Pulls:
         self._stirred.set()
 
     async def run(self) -> None:
-        """Start pulls until the task is cancelled. Programming errors in a pull are raised here."""
+        """Start pulls until the task is cancelled. Errors of the schedule itself are raised here."""
         try:
             while self._defect is None:
                 self._stirred.clear()
@@ -251,7 +252,8 @@ class Pulls:
         bundles = 1 if self._pairs.failures(pair) else PULL_BUNDLES_MAX
         try:
             async with asyncio.timeout(PULL_TIMEOUT_S):
-                new = await self._pull_log(agency, origin, bundles)
+                with contained("peer"):
+                    new = await self._pull_log(agency, origin, bundles)
         except TimeoutError:
             too_slow = Unreachable(
                 "{agency} did not send {origin} within {seconds} s", agency, origin, f"{PULL_TIMEOUT_S:.0f}"

@@ -21,6 +21,7 @@ from node.own_log.own_log import OwnLog, is_copy
 from node.replicas.replica import fetch_opening
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.environment import Environment, drive
 from pledger.protocol.procedures import fetch_checkpoint, fetch_json
 
@@ -105,7 +106,12 @@ class StartupCheck:
             return
 
         async def ask(agency: str) -> None:
-            await self._ask_peer(agency)
+            try:
+                with contained("peer"):
+                    await self._ask_peer(agency)
+            except LedgerError as error:
+                self._peers.note_error(agency, error)
+                self._client.fail(agency, error)
             if is_moved:  # with the last answer that is needed: a slow agency must not delay this
                 await self._env.run_in_db_thread(self._own.confirm_place)
 
@@ -127,21 +133,17 @@ class StartupCheck:
 
         First ask for the agency's time. After enough answers this node's own clock may date entries.
         """
+        await self._client.ask_time(agency)
+        answer = await self._client.drive(agency, lambda: fetch_checkpoint(self._own.origin))
         try:
-            await self._client.ask_time(agency)
-            answer = await self._client.drive(agency, lambda: fetch_checkpoint(self._own.origin))
-            try:
-                await self._env.run_in_db_thread(
-                    self._replicas.check_peer_checkpoint, agency, answer[0] if answer else None
-                )
-            except VerificationError:
-                opening = await self._client.drive(agency, lambda: fetch_opening(self._own.origin))
-                if opening is not None and self._own.sequencer.state.size == 0:
-                    await self._env.run_in_db_thread(self._own.check_own_first_leaf, agency, opening)
-                raise
-        except LedgerError as error:
-            self._peers.note_error(agency, error)
-            self._client.fail(agency, error)
+            await self._env.run_in_db_thread(
+                self._replicas.check_peer_checkpoint, agency, answer[0] if answer else None
+            )
+        except VerificationError:
+            opening = await self._client.drive(agency, lambda: fetch_opening(self._own.origin))
+            if opening is not None and self._own.sequencer.state.size == 0:
+                await self._env.run_in_db_thread(self._own.check_own_first_leaf, agency, opening)
+            raise
 
     async def _open_log(self) -> None:
         """Write the log's first entry, if the log is empty and the gate allows it."""

@@ -17,6 +17,7 @@ from node.gossip.gossip import Gossip
 from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import Backoff, loop_time
 from pledger.base import jsonlog
+from pledger.base.failures import Unforeseen, contained
 from pledger.base.files import disk_errors
 from pledger.protocol.environment import Environment
 from pledger.protocol.join_request import fetch_votes
@@ -88,7 +89,8 @@ class VoteCollector:
     async def _collect(self, ballot: Ballot) -> None:
         """Ask all other nodes for their votes, and install the draft once it is carried."""
         for raw in filter(None, await asyncio.gather(*map(self._ask, self._rosters.others))):
-            ballot = await self._env.run_in_thread(ballot.with_votes, raw)
+            with suppress(Unforeseen), contained("peer"):  # logged; the other nodes' votes still count
+                ballot = await self._env.run_in_thread(ballot.with_votes, raw)
         self._ballot = ballot
         self._backoff.fail(ballot.draft.hash, loop_time())
         self._read_ballot()  # the operator may have voted for another draft meanwhile

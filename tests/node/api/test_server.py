@@ -22,6 +22,7 @@ from node.api import server
 from node.api.listen_address import bind
 from node.api.routes import REQUEST_BYTES_MAX
 from node.api.server import network_of
+from pledger.base.failures import Work
 from pledger.client.http_client import HttpClient
 from pledger.client.http_exchange import exchange, open_session
 from pledger.protocol.messages import Procedure, Request, Response
@@ -30,6 +31,7 @@ from pledger.protocol.upload import STRANGER_BYTES_MAX, BodyAuthor
 from tests.support.http_servers import CLERK, flood, http_server
 from tests.support.memory_ledger import seed
 from tests.support.procedures import send
+from tests.support.unforeseen import break_function
 
 PROXY = "127.0.0.9"
 LARGE = bytes(16_000_000)
@@ -356,3 +358,22 @@ def test_a_connection_that_arrives_while_the_server_stops_is_closed(turns: int) 
         client.settimeout(60)
         with contextlib.suppress(ConnectionResetError):
             assert client.recv(1) == b""
+
+
+def test_an_unknown_expectation_is_ignored(port: int) -> None:
+    head = "POST /a HTTP/1.1\nHost: x\nConnection: close\nContent-Length: 1\nExpect: {}\n\n"
+    assert ask(port, head.format("100-continue"), b"b").startswith(
+        b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200"
+    )
+    with socket.create_connection(("127.0.0.1", port), timeout=20) as connection:
+        connection.sendall(b"GET / HTTP/1.1\r\nHost: x\r\nExpect: \xff\r\n\r\n")
+        assert connection.recv(12) == b"HTTP/1.1 200"
+
+
+@pytest.mark.parametrize("target", ["aiohttp.web.RequestHandler.data_received", "node.api.server._offset"])
+def test_an_exception_in_the_server_is_counted(port: int, unforeseen: dict[Work, int], target: str) -> None:
+    head = "GET /a HTTP/1.1\nHost: x\nConnection: close\n\n"
+    with pytest.MonkeyPatch.context() as patch:
+        break_function(patch, target)
+        assert not ask(port, head).endswith(b"/a")
+    assert unforeseen["request"] == 1 and ask(port, head).endswith(b"/a")
