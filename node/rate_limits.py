@@ -37,10 +37,8 @@ STRANGER_BYTES = Rate(per_second=2e6, burst=64e6)
 STRANGER_BATCHED = Rate(per_second=200.0, burst=512.0)
 """Submissions in batches from a network without a known key. Each takes up to a millisecond."""
 LOG_REQUESTS = Rate(per_second=2_000.0, burst=40_000.0)
-"""Reads of a log by all known keys together: 88 nodes that fetch the log at once. All strangers together have
-as many again, so that they cannot keep the witnesses out."""
-STRANGER_REFUSALS = Rate(per_second=1.0, burst=16.0)
-"""Refused submissions of a network without a known key. Beyond them its submissions do not go first."""
+"""Reads of a log by all other nodes together: 88 nodes that fetch the log at once. All strangers together
+have as many again, so that they cannot keep the witnesses out."""
 ADDRESS_TIME = Rate(per_second=0.5, burst=30.0)
 """Processor seconds on the thread of the databases for a network. A whole town may share an address."""
 KEY_TIME = Rate(per_second=0.05, burst=10.0)
@@ -127,16 +125,6 @@ class Limits:
         self._strangers = TokenBuckets(STRANGER_BYTES)
         self._batched = TokenBuckets(STRANGER_BATCHED)
         self._logs = TokenBuckets(LOG_REQUESTS)
-        self._refusals = TokenBuckets(STRANGER_REFUSALS)
-
-    def count_refusals(self, network: Hashable, refusals: int, now: float) -> None:
-        """Count the refused submissions that a network has sent without a known key."""
-        if refusals:
-            self._refusals.charge(network, refusals, now)
-
-    def is_often_refused(self, network: Hashable, now: float) -> bool:
-        """Return whether more of a network's submissions were refused lately than honest mistakes explain."""
-        return self._refusals.debt_s(network, now) > 0
 
     def batch_pause_s(self, network: Hashable, submissions: int, now: float) -> float:
         """Count an unsigned batch against its network's rate limit; return 0.0, or the seconds to wait."""

@@ -32,7 +32,10 @@ class Contents(Protocol):
         """Decrypt and parse a submission; raise `LedgerError` if that fails."""
 
     def judging(self, candidates: Sequence[Candidate], hour: int) -> AbstractContextManager[None]:
-        """Return the context, inside the transaction, in which `admit`, `restore` and `write` are called."""
+        """Return the context, inside the transaction, in which `admit`, `restore` and `write` are called.
+
+        ``candidates`` are the entries that may reach `admit`. Nothing is read ahead for a forgery or a copy.
+        """
 
     def admit(self, candidate: Candidate, judged: JudgedLeaf, after: ChainState) -> bool:
         """Accept the contents of a valid new leaf, or raise `Refused`. ``after`` includes the leaf.

@@ -62,6 +62,7 @@ def submit_together(peer: Peer, submissions: list[Submission]) -> list[int]:
         ("node.replicas.published.PublishedFiles.read", "GET", "/roster/1.json"),
         ("node.gossip.head_server.parse_query", "GET", "/v1/heads"),
         ("node.api.async_routes.parse_batch", "POST", BATCH_PATH),
+        ("node.api.submissions.parse_entry", "POST", ENTRIES_PATH),
         ("node.api.routes.answer_submissions", "POST", ENTRIES_PATH),
         ("node.contents.record_contents.open_submission", "POST", ENTRIES_PATH),
         ("node.records.requests.open_by_any", "POST", REQUESTS_PATH),
