@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 
@@ -139,6 +140,12 @@ def test_a_leaf_is_not_committed_without_its_records(district: Peer) -> None:
         assert submit_together(district, [new, district.agency.grant()]) == [200, 200]
     assert district.held("district") == size + 1
     assert not district.node.contents.is_missing_bodies(new.entry.header.entry_id)
+
+
+def test_a_refusal_that_quotes_no_valid_text_does_not_end_the_commits(district: Peer) -> None:
+    with mock.patch("node.contents.record_contents.open_submission", side_effect=Malformed("\ud800")):
+        assert district.submit(district.agency.enrol("anna")) == 400
+    district.net.wait(1)
 
 
 def test_a_date_in_the_year_9999_confirms_no_clock(net: Net) -> None:
