@@ -27,3 +27,12 @@ def test_an_aiohttp_without_the_private_factory_is_refused(monkeypatch: pytest.M
     monkeypatch.setattr(aiohttp, "TCPConnector", RenamedConnector)
     with pytest.raises(LedgerError, match=f"with aiohttp {aiohttp.__version__}: update pledger"):
         asyncio.run(start())
+
+
+def test_a_session_keeps_no_cookies() -> None:
+    async def cookies_kept() -> int:
+        async with open_session(1) as session:
+            session.cookie_jar.update_cookies({"name": "value"})
+            return len(session.cookie_jar)
+
+    assert asyncio.run(cookies_kept()) == 0
