@@ -31,6 +31,8 @@ class _Reason(ListForm, frozen=True, kw_only=True):
     records: tuple[bytes, ...] = ()
     """Hashes of the family's keys and requests."""
     confirmation: tuple[bytes, bytes] | None = None
+    years: tuple[tuple[str, str], ...] = ()
+    """Kind and school year of the records that were destroyed for a family. Release 0.1.0 noted none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +50,8 @@ class ErasureProofs:
         keys = [record for record in records.values() if record.kind == KEY_KIND]
         names = tuple(record.hash for record in (*keys, *acts))
         kinds = tuple(sorted({record.kind for record in doomed}))
-        self._keep(doomed[0].pseudonym, _Reason(kinds=kinds, records=names))
+        years = tuple(sorted({(record.kind, record.period) for record in doomed}))
+        self._keep(doomed[0].pseudonym, _Reason(kinds=kinds, records=names, years=years))
 
     def keep_confirmed(self, withdrawal: Record, confirmation: Envelope) -> None:
         """Note a colleague's confirmation, before the record that ``withdrawal`` names is destroyed."""
@@ -67,6 +70,20 @@ class ErasureProofs:
         self.access.note_confirmed(asked, author, told, hour)
         return {"proofs": [codec.dump(proof) for proof in proofs]}
 
+    def erased_years(self, pseudonym: bytes, kind: str) -> set[str]:
+        """Return the school years of which records of a kind were destroyed for a family; "" is any year."""
+        years = set[str]()
+        for reason in self._reasons(pseudonym):
+            years.update(year for erased, year in reason.years if erased == kind)
+            if kind in reason.kinds and not reason.years:
+                requests = (act for act in self._records(reason.records) if act.kind == "request")
+                years.update(act.fields.get("period", "") for act in requests if kind in act.fields["kinds"])
+        return years
+
+    def _reasons(self, pseudonym: bytes) -> list[_Reason]:
+        notes = self.access.journal.erasure_reasons(pseudonym)
+        return [codec.load(_Reason, data, "erasure") for data in notes]
+
     def _keep(self, pseudonym: bytes, reason: _Reason) -> None:
         self.access.journal.add_erasure_reason(pseudonym, codec.dump(reason))
 
@@ -77,8 +94,7 @@ class ErasureProofs:
         readable = {
             name for scope in own for name in scope.kinds if name in kinds and may_hold(scope, kinds[name])
         }
-        for data in self.access.journal.erasure_reasons(pseudonym) if readable else ():
-            reason = codec.load(_Reason, data, "erasure")
+        for reason in self._reasons(pseudonym) if readable else ():
             if not readable.isdisjoint(reason.kinds):
                 yield reason
 

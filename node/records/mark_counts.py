@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from typing import Any
 
 from ledger.records.portfolio import Portfolio, portfolio_records
@@ -17,7 +17,7 @@ def years_of_marks(records: Iterable[Record]) -> list[str]:
     return sorted({record.period for record in records if record.kind == MARK_KIND}, reverse=True)
 
 
-def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record]) -> dict[str, Any]:
+def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record], erased: Set[str]) -> dict[str, Any]:
     """Describe a school year for the reader of a link. ``marks`` are all marks that the school holds.
 
     ``held`` is their number in this year, and ``level`` the year of study or 0. ``has_gaps`` is 1 if the
@@ -28,23 +28,31 @@ def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record]) -> dict
         "period": year,
         "level": levels[-1] if levels else 0,
         "held": sum(mark.period == year for mark in marks),
-        "has_gaps": int(has_gaps(portfolio, year)),
+        "has_gaps": int(has_gaps(portfolio, year, erased)),
     }
 
 
-def has_gaps(portfolio: Portfolio, year: str) -> bool:
-    """Return whether the family forbade recording at some time of a school year, or erased its marks."""
+def has_gaps(portfolio: Portfolio, year: str, erased: Set[str]) -> bool:
+    """Return whether the family forbade recording at some time of a school year, or erased its marks.
+
+    ``erased`` are the `ErasureProofs.erased_years` of marks. They count whatever date an undo has.
+    """
+    if not erased.isdisjoint({year, ""}):
+        return True
     wishes = (wish for wish in portfolio_records(portfolio).known.values() if wish.request is not None)
     return any(_leaves_gaps(wish, _undone_on(portfolio, wish), year) for wish in wishes)
 
 
 def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
-    """Return whether a family's wish, which lasted until the day ``undone_on``, cost marks of a year."""
+    """Return whether a family's wish, which lasted until the day ``undone_on``, kept marks of a year out.
+
+    The node refuses marks while a request to erase stands. That counts if the request outlasted its deadline.
+    """
     fields = wish.fields
     if wish.kind == "restriction" and fields.get("scope") == "recording":
         return bool(fields["from"] <= f"{year[-4:]}-08-31" and undone_on >= f"{year[:4]}-09-01")
     if wish.kind == "request" and MARK_KIND in fields.get("kinds", ()):
-        return bool(fields.get("period", year) == year and undone_on >= fields["deadline"])
+        return bool(fields.get("period", year) == year and undone_on > fields["deadline"])
     return False
 
 

@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from ledger import codec
 from node.own_log.gate import Cause, Gate
+from node.record_store.access_log import AccessJournal
+from tests.support.agencies import mark
+from tests.support.family_client import ask_family
+from tests.support.links import show
+from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, MARKS, OfficeStaff, Parent, School
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 from tests.support.virtual_network import net_of
 
 MARK = ANNA[2]
+MINUTE_MS = 60_000
 
 
 def ask_to_erase(office: OfficeStaff, parent: Parent) -> bytes:
@@ -68,3 +76,43 @@ def test_a_node_that_was_off_for_more_than_a_day_postpones_erasures(
         journal = net.peers["district"].node.stores.journal
         assert not journal.erasures_due(today + days_postponed - 1)
         assert journal.erasures_due(today + days_postponed)
+
+
+def gaps_after_undo(office: OfficeStaff, parent: Parent, *, at_minute: int, dated: int) -> int:
+    """Undo an erasure some minutes from the start of its last day; return ``has_gaps`` of a later link."""
+    school, erasure = office.school, ask_to_erase(office, parent)
+    deadline_ms = (NOW_MS // MS_PER_DAY + 7) * MS_PER_DAY
+    parent.now_ms = deadline_ms + at_minute * MINUTE_MS
+    school.node.records.enter_journal(parent.now_ms)
+    asker = replace(parent.asker(), now_ms=deadline_ms + dated * MINUTE_MS)
+    assert isinstance(parent.run(ask_family("withdraw", {"record": erasure}, asker)), dict)
+    office.later(days=7, hours=2)
+    good = mark("anna", "physics", number=4)
+    school.take(school.agency.entry([good], number=4), hour=HOUR + 7 * 24 + 2)
+    link = show(school, parent, good)
+    link.now_ms = parent.now_ms
+    [year] = link.field("years")
+    assert bool(parent.see()["years_with_gaps"]) == year["has_gaps"]
+    return int(year["has_gaps"])
+
+
+@pytest.mark.parametrize("dated", [-2, 2])
+@pytest.mark.parametrize(("at_minute", "state"), [(-2, "held"), (2, "erased")])
+def test_a_gap_follows_from_what_was_destroyed_whatever_the_clock_says(
+    school: School, office: OfficeStaff, parent: Parent, at_minute: int, state: str, dated: int
+) -> None:
+    assert gaps_after_undo(office, parent, at_minute=at_minute, dated=dated) == (state == "erased")
+    assert school.node.stores.bodies.state(MARK.hash) == state
+
+
+def test_an_erasure_by_the_first_release_leaves_a_gap_too(
+    office: OfficeStaff, parent: Parent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its notes about erasures have three items, and no years."""
+    add = AccessJournal.add_erasure_reason
+    monkeypatch.setattr(
+        AccessJournal,
+        "add_erasure_reason",
+        lambda journal, pupil, note: add(journal, pupil, codec.dump(codec.load(list, note, "note")[:3])),
+    )
+    assert gaps_after_undo(office, parent, at_minute=2, dated=-2) == 1
