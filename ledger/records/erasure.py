@@ -27,7 +27,7 @@ from ledger import codec
 from ledger.codec import ListForm, bounded
 from ledger.days import day_of
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.records.paper import CONFIRM, STAFF_ACTIONS, request_fault
+from ledger.records.paper import CONFIRM, STAFF_ACTIONS, is_backdated, request_fault
 from ledger.records.portfolio import Portfolio, add_all, portfolio_records
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import (
@@ -183,6 +183,8 @@ def _checked_portfolio(
             _check_request(envelope_of(record), known)
         elif record.hash not in copies:
             raise VerificationError("a slip in the proof is unknown here")
+        if (second := second_of(record)) is not None and is_backdated(second, envelope_of(record)):
+            raise VerificationError("a confirmation is dated before its request")
     held = portfolio_records(
         add_all(Portfolio(record_schema=known.record_schema), _in_order(records, copies))
     )

@@ -53,6 +53,8 @@ DAYS_ON_PAPER = 30
 use a form that is found years later."""
 DAYS_TO_CONFIRM = 7
 """Days in which the second member of staff can confirm a request: a week at school."""
+CLOCKS_APART_MS = 10 * 60 * 1000
+"""Most by which the clocks of two signers differ: a node accepts each within five minutes of its own."""
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff tells the other."""
 TAKES_TWO = Sentence("this needs a second member of staff")
@@ -133,6 +135,15 @@ def scan_of(record: Record) -> bytes | None:
         return None
     scan = asked.arguments.get("scan") if asked.name == PAPER else None
     return scan if type(scan) is bytes else None
+
+
+def is_backdated(second: Envelope, first: Envelope) -> bool:
+    """Return whether a confirmation is dated before the request that it confirms.
+
+    A node checks the time of each request that it gets at first hand. So only those who get a confirmation
+    later have to ask.
+    """
+    return second.created_ms < first.created_ms - CLOCKS_APART_MS
 
 
 def _check_second(first: Envelope, second: Envelope) -> None:

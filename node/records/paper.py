@@ -7,7 +7,7 @@ before. Staff are told why a request is refused; families are not.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
 from itertools import count
@@ -18,11 +18,26 @@ from ledger.errors import Malformed, Refused, Violation
 from ledger.governance.authorization import Author, judge_author
 from ledger.records.access import Anybody
 from ledger.records.family import RequestedRecord
-from ledger.records.paper import DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
+from ledger.records.paper import (
+    DAYS_TO_CONFIRM,
+    NUMBER_DIGITS,
+    TAKES_TWO,
+    is_backdated,
+    paper_act,
+    pseudonym_of,
+)
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
 from ledger.records.record import Record
-from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value, slip_of
-from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_for
+from ledger.records.requests import (
+    KEY_KIND,
+    PAPER,
+    Envelope,
+    PortfolioRecords,
+    envelope_of,
+    request_value,
+    slip_of,
+)
+from ledger.records.rights import is_coming_of_age_slip, is_no, may_confirm, may_speak_for
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from node.contents.admission import MISFILED_ALIAS, misfiled_chain
@@ -36,6 +51,10 @@ from pledger.protocol.environment import HOUR_MS
 WAITING_MAX = 256
 """Largest number of requests by a member of staff that wait for a colleague. Each answer about them decrypts
 all of them."""
+DAYS_TO_RESEND = 30
+"""Days after a loss in which staff can resend a request that shares, destroys or gives a slip. The signer of
+a confirmation chooses its date, so without an end she could revive a lapsed form at any time."""
+_QUEUED = "queued"
 _HOURS_A_DAY = 24
 _SALT_DOMAIN = b"pledger/request-salt/v1\x00"
 
@@ -49,16 +68,34 @@ class PaperRequests:
     def write_again(self, first: Envelope, second: Envelope | None, hour: int) -> None:
         """Write the record of a request that staff have sent again after a loss, unless the node has it.
 
-        The caller has checked the signatures. Raise `Refused` if a signer has no right any more, or if the
-        record cannot be written now.
+        The caller has checked the signatures. Raise `Refused` if a signer has no right any more, if the
+        dates are not plausible, or if the record cannot be written now.
         """
         clerk = self._staff(first.key, hour)
         held = portfolio_records(self._portfolio(pseudonym_of(first), clerk, is_clerk=True))
         is_ended = any(slip_of(key) == first.arguments.get("slip") for key, _ in held.ended_keys())
         if (first.name == "end_slip" and is_ended) or any(old.id == first.id for _, old in held.acts()):
             return
+        is_ahead = (second or first).created_ms // HOUR_MS > hour + 1
+        if is_ahead or not (_says_no(first, held) or self._may_be_lost(first, second, hour)):
+            raise _refused(Sentence("this cannot be sent again: enter it anew"))
         author = clerk if second is None else self._staff(second.key, hour)
         self.write_or_queue(first, second, author, hour, is_resent=True)
+
+    def _may_be_lost(self, first: Envelope, second: Envelope | None, hour: int) -> bool:
+        """Return whether the node can have recorded a request and forgotten that, in a recent loss.
+
+        The node knows the outcome of a request that it has queued since the loss.
+        """
+        losses, loss = self.access.losses, self.access.losses.newest
+        return (
+            loss is not None
+            and second is not None
+            and hour // _HOURS_A_DAY <= loss.day + DAYS_TO_RESEND
+            and loss.may_have_lost(second)
+            and not is_backdated(second, first)
+            and not losses.has_fact(pseudonym_of(first), _QUEUED, first.id)
+        )
 
     def write_or_queue(
         self, first: Envelope, second: Envelope | None, author: Author, hour: int, *, is_resent: bool = False
@@ -108,6 +145,7 @@ class PaperRequests:
         with self.access.database.transaction():
             if is_waiting:
                 journal.add_unconfirmed(first, last_day)
+                self.access.losses.add_fact(pseudonym, _QUEUED, first.id)
                 return {"waits": first.id, "until": day_of(last_day).isoformat()}
             for new_record in records:
                 journal.add_family_record(new_record)
@@ -273,6 +311,14 @@ class PaperRequests:
             return self.access.portfolio(pseudonym)
         text = Sentence("only a clerk of the pupil's school can enter a family's form")
         raise Refused((violation("record.scope", text),))
+
+
+def _says_no(first: Envelope, held: PortfolioRecords) -> bool:
+    """Return whether a request of staff ends a slip, or enters a form that `is_no`."""
+    match first.arguments:
+        case {"action": str(action), "arguments": dict(arguments)} if first.name == PAPER:
+            return is_no(replace(first, name=action, arguments=arguments), held)
+    return first.name == "end_slip"
 
 
 def _salts_of(request: Envelope) -> Random:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -22,8 +23,9 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.rights import mark_of
 from ledger.records.slip import link_key, slip_key
-from node.record_store.losses import Loss
+from node.record_store.losses import Loss, Losses
 from node.records.repeated_erasures import RepeatedErasures
+from node.service.node import Node
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.restore import RESENT_MAX
@@ -217,10 +219,32 @@ def test_what_was_destroyed_after_the_backup_is_destroyed_again(
     assert district.marks_in_a_week() == {"erased" if is_due else "held"}
 
 
-def loss_in(days: int, *, since: int) -> Loss:
-    """Return a loss that is ``days`` days ahead, of all that happened from ``since`` days ahead."""
+def test_no_workspace_shows_an_erased_record_while_its_proof_waits_for_a_colleague(
+    district: District, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clerk, colleague = district.clerk, colleague_of(district.clerk)
+    backup, [mark] = district.back_up(), district.marks
+    monkeypatch.setattr(family, "DAYS_TO_ERASE", 0)
+    district.mother.ask("erase", MARKS)
+    district.destroy_now()
+    catch_up(clerk)
+    district.restore(backup)
+    catch_up(clerk)
+    assert HIDDEN.read(clerk.store).requested == {mark}
+    catch_up(colleague, clerk)
+    assert HIDDEN.read(clerk.store).reported[mark].verdict == "proven"
+    assert SHOWN_AGAIN.read(clerk.store) == {}
+    assert "subject_result" not in kinds_seen(district.mother)
+
+
+def add_proof(node: Node, proof: ErasureProof, *, days: int, since: int) -> None:
+    """Send a proof as if the school had caught up after a loss that is ``days`` days ahead, of all that
+    happened from ``since`` days ahead."""
     day = day_number(today())
-    return Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
+    loss = Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
+    with patch.object(Losses, "all", return_value=[loss]):
+        node.stores.losses.note_schools([mark_of("school-1")], {})
+        RepeatedErasures(access=node.records.requests.access).add_proof(proof)
 
 
 def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(district: District) -> None:
@@ -230,12 +254,11 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
     proof, [mark] = district.proof_about(ALENA), district.marks
     district.restore(backup)
     with stopped_node(district.agency, district.nodes) as node:
-        erasures = RepeatedErasures(access=node.records.requests.access)
-        erasures.add_proof(proof, loss_in(30, since=29))  # the backup would know the request
-        erasures.add_proof(proof, loss_in(6, since=0))  # the family could still take the request back
-        erasures.apply_kept({mark_of("school-1")})
+        add_proof(node, proof, days=30, since=2)  # the backup would know the request
+        add_proof(node, proof, days=6, since=0)  # the family could still take the request back
+        RepeatedErasures(access=node.records.requests.access).apply_kept({mark_of("school-1")})
         assert node.stores.bodies.state(mark) == "held"
-        erasures.add_proof(proof, loss_in(7, since=0))
+        add_proof(node, proof, days=7, since=0)
         assert node.stores.bodies.state(mark) == "erased"
 
 
@@ -253,7 +276,7 @@ def test_who_has_seen_a_printed_slip_cannot_erase_by_a_proof(district: District)
     catch_up(clerk)
     mark = printed.open().record("subject_result")
     with stopped_node(district.agency, district.nodes) as node:
-        RepeatedErasures(access=node.records.requests.access).add_proof(proof, loss_in(7, since=0))
+        add_proof(node, proof, days=7, since=0)
         assert node.stores.bodies.state(mark) == "held"
 
 

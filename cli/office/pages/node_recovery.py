@@ -17,6 +17,7 @@ from pledger.workspace.catch_up import catch_up
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.sync.family_news import LOSS_REPORT
 from pledger.workspace.sync.node_recovery import (
+    UNRECORDED_ON,
     UNRECORDED_PUPILS,
     ask_slips,
     confirm_slips,
@@ -25,13 +26,14 @@ from pledger.workspace.sync.node_recovery import (
 
 routes = Routes()
 DAYS_UNRECORDED = 30
-"""Days after a restore in which the first page names the pupils whose forms did not come back."""
+"""Days for which the first page names the pupils whose forms did not come back after a restore."""
 
 
 def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     """Collect for the first page whether the school waits, and the pupils whom the restore concerns."""
     report = LOSS_REPORT.read(view.store)
-    is_recent = report.waits or day_number(office.now().date()) <= report.day + DAYS_UNRECORDED
+    told_on = max(report.day, UNRECORDED_ON.read(view.store))
+    is_recent = report.waits or day_number(office.now().date()) <= told_on + DAYS_UNRECORDED
     unrecorded = UNRECORDED_PUPILS.get(view.store, report.loss) if is_recent else None
     return {
         "on": day_of(report.day).isoformat(),

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from ledger import codec
-from ledger.days import day_of
+from ledger.days import day_number, day_of
 from ledger.errors import Malformed, VerificationError
 from ledger.records.erasure import ErasureProof
 from ledger.records.paper import pseudonym_of
@@ -22,7 +22,7 @@ from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_refusal
 from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
 from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
-from pledger.workspace.store.encrypted import SealedStore, SealedTable
+from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.hidden import PROOFS
 from pledger.workspace.sync.family_news import LOSS_REPORT, news_about
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
@@ -32,6 +32,8 @@ REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
 """The requests that this key has signed or confirmed, by the id of what this key has signed."""
 UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
 """For the id of a loss, the pseudonyms of the pupils whose requests the node could not record again."""
+UNRECORDED_ON = SealedValue("unrecorded_on", int)
+"""The day (since 1970) on which the node last named such pupils."""
 
 
 def ask_and_keep(
@@ -86,6 +88,7 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
         pupils = map(session.register.with_pupil, dict.fromkeys(unrecorded))
         session.screen.tell(news_about("node.unrecorded", list(pupils)))
         UNRECORDED_PUPILS.put(session.store, {report.loss: tuple(dict.fromkeys(unrecorded))})
+        UNRECORDED_ON.write(session.store, day_number(session.now().date()))
     fetch_losses(session)  # the office shows what the school still waits for
 
 
