@@ -169,7 +169,8 @@ def open_agencies(
             scratch=scratch,
             places=None if names is None else places.get(agency, {}),
             wanted=wanted[1] if wanted and wanted[0] == agency else None,
-            partials=partials.get(agency, {}) if reads_all else None,
+            partials=partials.get(agency, {}),
+            reads_all=reads_all,
         )
         for agency, membership in members_of(rosters).items()
     ]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from contextlib import suppress
 from typing import Any
 
 from tests.independent_verifier.formats import (
@@ -17,7 +18,7 @@ from tests.independent_verifier.formats import (
     signers,
     tile_path,
 )
-from tests.independent_verifier.log import Head, LogPrefix, Writers, head_of, parse_body, parse_leaf
+from tests.independent_verifier.log import Head, LogPrefix, Writers, head_of, parse_body
 from tests.independent_verifier.roster import q
 
 Claim = tuple[str, int, bytes, tuple[str, Lines]]
@@ -54,21 +55,29 @@ class BranchVerifier:
             self.problems.add(("tree.limit", None))
             return None
 
+    def first_leaf(self, size: int = 0) -> bytes:
+        """Return the first leaf of section 12, or no bytes."""
+        for width in filter(None, [min(256, size), *range(1, 257)]):
+            with suppress(Bad):
+                name = tile_path("entries", 0, width)
+                raw = self.files.read(f"log/{self.agency}/{self.era}/{self.branch}{name}") or b""
+                leaves = split_bundle(raw, width)
+                need(len(leaves) == width and sum(2 + len(leaf_bytes) for leaf_bytes in leaves) == len(raw))
+                return leaves[0]
+        return b""
+
     def keeps(self) -> Head | None:
         """Return the head that the opening keeps, or None if the opening cannot be read."""
         try:
-            claim = parse_checkpoint(self.read("checkpoint") or b"")
-            width = min(256, claim[1])
-            raw = self.read(tile_path("entries", 0, width)) if width else None
-            leaves = split_bundle(raw or b"", width)
-            need(
-                len(leaves) == width and sum(2 + len(leaf_bytes) for leaf_bytes in leaves) == len(raw or b"")
-            )
-            records = [parsed(body) for body in parse_leaf(leaves[0])["bodies"]]
+            size = parse_checkpoint(self.read("checkpoint") or b"")[1]
+            need(size)
+            broken, leaf = self.state.copy().step(self.first_leaf(size))
+            need(not broken & {"entry.root", "entry.signature"})
+            records = [parsed(body) for body in leaf["bodies"]] if leaf else []
             return next(
                 head_of(record["kept"]) for record in records if record and record["kind"] == "log.reconcile"
             )
-        except (Bad, IndexError, StopIteration):
+        except (Bad, StopIteration):
             return None
 
     def begin(self, state: LogPrefix) -> None:
@@ -95,8 +104,7 @@ class BranchVerifier:
     @property
     def card(self) -> Any:
         """The current card, if it belongs to this era."""
-        cards = self.state.who.cards
-        return cards[-1][0] if cards and cards[-1][1][0] == self.era else None
+        return card_of(self.state)
 
     def run(self) -> None:
         claims = {}
@@ -113,10 +121,12 @@ class BranchVerifier:
             except Bad:
                 self.problems.add(("checkpoint.form", None))
         self.claim = claims.get("checkpoint")
-        if self.claim is None:
-            return
-        whole = self._read_leaves(self.claim[1])
+        whole = self.claim is not None and self._read_leaves(self.claim[1])
         self.is_whole, card = whole, self.card
+        if not (whole or self.leaves):
+            opened = self.state.copy()
+            opened.step(self.first_leaf())
+            card = card_of(opened)
         for name, claim in claims.items():
             self._check(name, claim, card, whole)
         if self.is_proven:
@@ -167,13 +177,17 @@ class BranchVerifier:
             if self.state.hashes or whole:
                 code = self.state.undecided_rule if self.state.undecided else "checkpoint.signature"
                 self.problems.add((code, None))
+                hashes = self.state.hashes
+                if self.state.undecided and size <= len(hashes) and root_of(hashes[:size]) != root:
+                    self.problems.add(("checkpoint.root", None))
             return
         try:
             signers(note, {origin: card["log_key"]})
         except Bad:
             self.problems.add(("checkpoint.signature", None))
             return
-        assert self.claim is not None
+        if self.claim is None or not (whole or self.leaves):
+            return
         if self.era > 1 and self.state.opening and size < 1 + self.state.announced:
             self.problems.add(("checkpoint.moved", None))
         if size <= len(self.state.hashes) and size <= self.claim[1]:
@@ -237,6 +251,11 @@ class BranchVerifier:
         if not card or card["number"] != number or card["origin"].split("/")[:2] != [ledger, name]:
             return None
         return card["witness_key"] if card["author"] == roster["roots"][name] else None
+
+
+def card_of(state: LogPrefix) -> Any:
+    cards = state.who.cards
+    return cards[-1][0] if cards and cards[-1][1][0] == state.era else None
 
 
 def parsed(body: bytes) -> dict[str, Any] | None:

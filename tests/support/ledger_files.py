@@ -10,7 +10,7 @@ from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import leaf_hash
 from ledger.verify.report import Report
-from tests.support.forked_logs import MemoryBranch, cut, forked, work
+from tests.support.forked_logs import MemoryBranch, cut, forked, reopened, work
 from tests.support.memory_ledger import HOUR, Files, Log, World, key, record
 from tests.support.roster_versions import later_roster, small_schema
 
@@ -53,6 +53,32 @@ def evidence_of(one: Log, two: Log) -> bytes:
     raw = prove_fork(MemoryBranch(one), MemoryBranch(two), one.key(one.log_key_name).public_key)
     assert raw is not None
     return raw
+
+
+def repaired() -> tuple[bytes, Files]:
+    """Return id and files of a ledger with two roster versions, in which the district has repaired a fork.
+
+    Each log is certified, and has the cosignature of the outside witness "notary".
+    """
+    world = World(record_schema=small_schema())
+    district = world.logs["district"]
+    district.take(district.leaf(district.entry([district.adopt(cards=district.pins())])))
+    kept, closed = cut(district), cut(district)
+    work(kept, 2)
+    work(closed)
+    era = world.logs["district"] = reopened([kept, closed])
+    world.next_roster(world.root_names, last_write_day=30_000)
+    for log in world.logs.values():
+        log.take(log.leaf(log.entry([log.adopt(cards=log.pins())]), hour=log.state.hour))
+        log.kept = {
+            "checkpoint.certified": log.cosigned(ALL),
+            "checkpoint.witnessed": log.cosigned(["notary"]),
+        }
+    world.logs["sport"].kept["certified/2"] = world.logs["sport"].cosigned(ALL)
+    return world.ledger_id, tree(kept, closed, eras=(era,), shared=3) | {
+        "log/district/1/evidence/0": evidence_of(kept, closed),
+        "log/district/1/unexplained/0": closed.checkpoint(),
+    }
 
 
 def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> Files:
