@@ -270,6 +270,7 @@ def violation(
     *,
     index: int | None = None,
     record: bytes | None = None,
+    file: str = "",
     existing: bytes | None = None,
     is_equal: bool | None = None,
 ) -> Violation:
@@ -279,6 +280,7 @@ def violation(
         detail=Sentence(detail),
         index=index,
         record=record,
+        file=file,
         existing=existing,
         is_equal=is_equal,
     )

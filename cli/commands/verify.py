@@ -7,7 +7,7 @@ rosters prove the keys, and the keys prove the data.
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -17,16 +17,9 @@ import click
 from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
+from cli.terminal.findings_text import LEDGER_VERIFIED, consequences_text, fault_of, meaning_of
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import (
-    AuditOutcome,
-    Demands,
-    added_lines,
-    explain,
-    fault_of,
-    meaning_of,
-    verify_ledger,
-)
+from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, explain, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -37,6 +30,7 @@ from ledger.proofs.inventory import FILE_BYTES_MAX, is_saved
 from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.records.credential import is_award
 from ledger.sentence import joined
+from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.report import Level, Report, problem_report
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
@@ -146,18 +140,18 @@ def verify(
     demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
     outcome = verify_ledger(place, trust.ledger_id, demands, dask)
     if page is not None:
-        _write_page(page, place, outcome, demands, trust)
+        _write_page(page, place, outcome, since, trust)
     _show_verdict(place, outcome.audit.report, trust, outcome, notes)
 
 
-def _write_page(path: Path, place: str, outcome: AuditOutcome, demands: Demands, trust: TrustAnchor) -> None:
+def _write_page(path: Path, place: str, outcome: AuditOutcome, since: str | None, trust: TrustAnchor) -> None:
     """Write the report on the ledger at ``place`` as a page of HTML."""
     from cli.terminal.audit_page import draw_report  # loads Jinja, which a plain verification does not need
 
     report = trust.applied_to(outcome.audit.report)
     limits = list(trust.limits(report.founders))
     replace_file(
-        path, draw_report(place, report, outcome, demands, limits=limits, now=now()), mode=PUBLIC_MODE
+        path, draw_report(place, report, outcome, since=since, limits=limits, now=now()), mode=PUBLIC_MODE
     )
     output.remark(say("the report is in {path}", path))
 
@@ -205,12 +199,23 @@ def _show_verdict(
     ``outcome`` is None for the report on a single proof.
     """
     report = trust.applied_to(report)
-    value = report.value()
-    if outcome is not None and outcome.added is not None:
-        value["added"] = [asdict(change) for change in outcome.added]
-    meaning = [meaning_of(report)] if outcome is not None and report.logs else []
-    explanation = [] if outcome is None else [*explain(outcome.audit), *added_lines(outcome.added)]
-    _show_report(target, value, meaning, explanation, [*notes, *trust.limits(report.founders)])
+    findings = findings_of(report)
+    meaning = list(meaning_of(findings))
+    if outcome is not None and report.verdict == "verified":
+        meaning.append(translated(LEDGER_VERIFIED))
+    notes = [*notes, *trust.limits(report.founders)]
+    value = _value_of(report, findings, meaning, notes)
+    explanation = []
+    if outcome is not None:
+        explanation = [*explain(outcome.audit), *added_lines(outcome.added)]
+        value |= {"checks": findings.checks, "witnesses": report.witnesses}
+        if outcome.added is not None:
+            value["added"] = [asdict(change) for change in outcome.added]
+    if [problem.code for problem in report.problems] == [OTHER_LEDGER]:
+        output.show(value, f"{target}: {translated_under(OTHER_LEDGER, report.problems[0].text)}")
+    else:
+        headline = f"{say_word('verdict', findings.headline).upper()}: {target}"
+        output.show(value, headline, *meaning, *_details(report, findings, explanation), *notes)
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
@@ -249,68 +254,56 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
         return verify_proof(proof, source, ledger_id, verify_many, level, award)
 
 
-def _show_report(
-    target: str,
-    report: dict[str, Any],
-    meaning: Sequence[str],
-    explanation: Sequence[str],
-    notes: Sequence[str],
-) -> None:
-    """Print the verifier's report, as text or as JSON. ``meaning`` stands before the table of logs, and
-    ``explanation`` after it."""
-    logs = [[log["origin"], log["size"], log["certified_size"], log["root"]] for log in report["logs"]]
+def _details(report: Report, findings: Findings, explanation: Sequence[str]) -> Iterator[str | Table]:
+    """Yield the parts of a report below its meaning. ``explanation`` stands after the table of logs."""
+    if report.verdict == "verified":
+        yield say("Not checked: {list}.", joined("; ", report.unchecked))
+    if report.shown is not None:
+        yield _record_table(report.shown)
+    if logs := [[log.origin, log.size, log.certified_size, log.root.hex()] for log in report.logs]:
+        yield Table(columns=headings(["log", "entries", "certified", "root"]), rows=logs)
+    yield from explanation
     problems = [
         [
-            problem["code"],
-            problem["log"] or "-",
-            "" if problem["index"] is None else problem["index"],
-            translated_under(problem["code"], problem["text"]),
-            fault_of(problem["code"], problem["fault"]),
+            problem.code,
+            problem.log or "-",
+            "" if problem.index is None else problem.index,
+            translated_under(problem.code, problem.text),
+            fault_of(problem),
         ]
-        for problem in report["problems"][:PROBLEMS_SHOWN]
+        for problem in findings.causes[:PROBLEMS_SHOWN]
     ]
-    if [problem["code"] for problem in report["problems"]] == [OTHER_LEDGER]:
-        text = translated_under(OTHER_LEDGER, report["problems"][0]["text"])
-        output.show({**report, "said": _translated_texts(report)}, f"{target}: {text}")
-        return
-    verdict = say_word("verdict", report["verdict"]).upper()
-    parts: list[str | Table] = [f"{verdict}: {target}"]
-    if report["verdict"] == "incomplete" and any(
-        problem["code"] == "leaf.version" for problem in report["problems"]
-    ):
-        parts.append(say("Upgrade this program: a later version has written some entries."))
-    parts += meaning
-    if report["verdict"] == "verified":
-        parts.append(say("Not checked: {list}.", joined("; ", report["unchecked"])))
-    if "shown" in report:
-        parts.append(_record_table(report["shown"]))
-    if logs:
-        parts.append(Table(columns=headings(["log", "entries", "certified", "root"]), rows=logs))
-    parts += explanation
     if problems:
-        columns = headings(["problem", "log", "index", "what", "whose fault"])
-        parts.append(Table(columns=columns, rows=problems))
-    if (more := len(report["problems"]) - len(problems)) > 0:
-        parts.append(say("and {count} more problems (--json lists them)", more))
-    parts += [say("note: {text}", translated(warning)) for warning in report["warnings"][:PROBLEMS_SHOWN]]
-    if (more := len(report["warnings"]) - PROBLEMS_SHOWN) > 0:
-        parts.append(say("and {count} more notes (--json lists them)", more))
-    output.show({**report, "said": {**_translated_texts(report), "notes": notes}}, *parts, *notes)
+        yield Table(columns=headings(["problem", "log", "index", "what", "whose fault"]), rows=problems)
+    if (more := len(findings.causes) - len(problems)) > 0:
+        yield say("and {count} more problems (--json lists them)", more)
+    if findings.consequences:
+        yield say("{text} (see --json)", consequences_text(findings))
+    yield from (say("note: {text}", translated(warning)) for warning in report.warnings[:PROBLEMS_SHOWN])
+    if (more := len(report.warnings) - PROBLEMS_SHOWN) > 0:
+        yield say("and {count} more notes (--json lists them)", more)
 
 
-def _translated_texts(report: dict[str, Any]) -> dict[str, list[str]]:
-    """Return the problems and notes of a report in the user's language.
+def _value_of(
+    report: Report, findings: Findings, meaning: Sequence[str], notes: Sequence[str]
+) -> dict[str, Any]:
+    """Return the report for ``--json``. Only ``said`` depends on the language.
 
-    The report itself has the same bytes in all languages.
+    ``causes`` are positions in ``problems``, the gravest first.
     """
-    return {
-        "problems": [translated_under(problem["code"], problem["text"]) for problem in report["problems"]],
-        "warnings": list(map(translated, report["warnings"])),
-        "unchecked": list(map(translated, report["unchecked"])),
+    positions = {problem: position for position, problem in enumerate(report.problems)}
+    said = {
+        "meaning": meaning,
+        "problems": [translated_under(problem.code, problem.text) for problem in report.problems],
+        "warnings": list(map(translated, report.warnings)),
+        "unchecked": list(map(translated, report.unchecked)),
+        "notes": notes,
     }
+    causes = [positions[problem] for problem in findings.causes]
+    return {**report.value(), "headline": findings.headline, "causes": causes, "said": said}
 
 
-def _record_table(shown: dict[str, Any]) -> Table:
+def _record_table(shown: Mapping[str, Any]) -> Table:
     """Return a table with the record in a proof.
 
     Each value is in a cell, so no author can write a value that looks like a line of the report.

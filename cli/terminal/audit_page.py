@@ -7,13 +7,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.terminal.ledger_verdict import FORK_RULES, AuditOutcome, Demands, added_lines, fault_of, meaning_of
+from cli.terminal.findings_text import LEDGER_VERIFIED, check_lines, consequences_text, fault_of, meaning_of
+from cli.terminal.ledger_verdict import AuditOutcome, added_lines
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance.authorization import valid_grants
 from ledger.governance.events import Reconcile
 from ledger.origin import Place
 from ledger.verify.agency import AgencyVerifier
+from ledger.verify.findings import findings_of
 from ledger.verify.log import LogVerifier
 from ledger.verify.report import Report
 from pledger.base.files import hash_file
@@ -71,16 +73,16 @@ def draw_report(
     place: str,
     report: Report,
     outcome: AuditOutcome,
-    demands: Demands,
     *,
+    since: str | None,
     limits: Sequence[str],
     now: datetime.datetime,
 ) -> bytes:
     """Return the page about the ledger at ``place``, in the current language.
 
-    ``limits`` are the caveats of the user's trust anchor.
+    ``since`` is the path of the earlier dossier. ``limits`` are the caveats of the user's trust anchor.
     """
-    audit = outcome.audit
+    audit, findings = outcome.audit, findings_of(report)
     titles = {agency: title for roster in audit.rosters for agency, title in roster.titles.items()}
     page = templates(Path(__file__).parent, "status", "report").get_template("audit.html")
     text = page.render(
@@ -98,14 +100,15 @@ def draw_report(
         ledger=audit.rosters[0].ledger if audit.rosters else "",
         file_hash=hash_file(Path(place)).hex() if Path(place).is_file() else "",
         report=report,
-        meaning=meaning_of(report),
-        demands=demands,
+        findings=findings,
+        meaning=[translated(LEDGER_VERIFIED)] if report.verdict == "verified" else list(meaning_of(findings)),
+        consequences=consequences_text(findings),
+        checks=check_lines(report, findings, since),
         added=added_lines(outcome.added),
         limits=limits,
         titles=titles,
         parts=[_part(titles[agency.agency], agency, agency.log) for agency in audit.agencies if agency.log],
         without_log=[titles[agency.agency] for agency in audit.agencies if not agency.log],
-        forked={problem.log.split("/")[1] for problem in report.problems if problem.code in FORK_RULES},
         reasons=REASON_TEXTS,
         rows_max=ROWS_MAX,
         width=WIDTH,

@@ -14,22 +14,11 @@ from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
 from ledger.verify.outside import witnessed
-from ledger.verify.report import Level, Report
+from ledger.verify.report import Level
 from ledger.verify.since import continued, states_of
 from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
 from pledger.i18n import say, translated
-
-_MEANINGS = {
-    "verified": Sentence(
-        "No entry was changed, and each author had the right to write. The logs have only hashes of the "
-        "pupils' records, so nothing is said about their content."
-    ),
-    "incomplete": Sentence("Nothing is false, but something is missing: see the problems."),
-    "failed": Sentence("Something is false: see the problems, and whose fault they are."),
-}
-FORK_RULES = frozenset({"log.forked", "log.rewritten"})
-"""The rules that say that an agency has signed two histories."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,19 +71,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         )
         if demands.witnesses is not None and new.rosters:
             new = replace(new, report=witnessed(new, demands.witnesses))
-        return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new)
-
-
-def meaning_of(report: Report) -> str:
-    """Explain the verdict on a whole ledger for somebody who knows nothing of logs."""
-    if any(problem.code in FORK_RULES for problem in report.problems):
-        return say("An agency has signed two different histories of its log: see the problems.")
-    return translated(_MEANINGS[report.verdict])
-
-
-def fault_of(rule: str, fault: str) -> str:
-    """Return whose fault a problem is for people. The report's format has no word for nobody."""
-    return "nobody" if rule == "leaf.version" else fault
+        return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new, demands.witnesses)
 
 
 def explain(audit: Audit) -> list[str]:
@@ -138,9 +115,9 @@ def _check_usable(place: str, old: Audit) -> None:
         )
 
 
-def _compared(old: Audit, new: Audit) -> AuditOutcome:
-    report = continued(old, new)
-    if len(report.problems) > len(new.report.problems):
+def _compared(old: Audit, new: Audit, policy: Policy | None) -> AuditOutcome:
+    report = continued(old, new, policy.witnesses.values() if policy else ())
+    if "since" not in report.completed:
         return AuditOutcome(replace(new, report=report))
     added = [
         *roster_changes(new.rosters, len(old.rosters)),

@@ -60,15 +60,15 @@ class DerivedFiles:
         self.paths_read.add(name)
         try:
             if read_file(self._source, path) not in (None, expected):
-                self._add(rule, Sentence("{path} does not fit the signed entries", name))
+                self._add(rule, Sentence("{path} does not fit the signed entries", name), name)
         except Malformed as error:
-            self._add("tree.limit", f"{name}: {error}")
+            self._add("tree.limit", f"{name}: {error}", name)
         except MissingData:
             self.paths_read.remove(name)
 
-    def _add(self, rule: str, text: str) -> None:
+    def _add(self, rule: str, text: str, file: str) -> None:
         if len(self.violations) < PROBLEMS_MAX:
-            self.violations.append(violation(rule, text))
+            self.violations.append(violation(rule, text, file=file))
 
     def _check_outdated(self, tile: Tile, is_right: Callable[[bytes, int], bool]) -> None:
         """Warn of each narrower version of ``tile`` whose content and width fail ``is_right``."""

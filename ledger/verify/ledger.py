@@ -11,9 +11,9 @@ The verifier cannot prove that nothing newer exists: it judges only the files th
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from io import BytesIO
 from itertools import pairwise
 from typing import Any
@@ -37,7 +37,7 @@ from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
 from ledger.verify.fast_path import JudgeAhead, judge_later
 from ledger.verify.log import Scratch
 from ledger.verify.references import outdated_logs
-from ledger.verify.report import PROBLEMS_MAX, Level, LogProblem, Report
+from ledger.verify.report import PROBLEMS_MAX, Check, Level, LogProblem, Report
 from ledger.verify.rosters import read_rosters, unchecked_signatures
 
 OTHER_LEDGER = "roster.ledger_id"
@@ -108,9 +108,19 @@ def audit(
         warnings += agency.warnings()
     problems += outdated_logs(agencies, cards, witnesses)
     warnings += _unread_warnings(names, rosters, agencies)
-    return Audit(
-        report.with_rosters(_report(ledger_id, agencies, problems, warnings), rosters), rosters, agencies
-    )
+    found = report.with_rosters(_report(ledger_id, agencies, problems, warnings), rosters)
+    completed = frozenset(() if violations else _completed_checks(agencies))
+    return Audit(replace(found, completed=completed), rosters, agencies)
+
+
+def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:
+    """Yield the checks that have run to their ends, once all roster versions are read."""
+    yield "rosters"
+    if not all(agency.is_whole for agency in agencies):
+        return
+    yield from ("entries", "files", "forks")
+    if all(agency.log and agency.log.certified.size >= agency.log.end for agency in agencies):
+        yield "certified"
 
 
 def _report(
@@ -126,6 +136,9 @@ def _report(
         bodies=report.count_bodies(held=public, withheld=private),
         problems=tuple(problems),
         warnings=tuple(warnings),
+        false_cosignatures=tuple(
+            sorted(file for agency in agencies for log in agency.logs for file in log.false_cosignatures)
+        ),
     )
 
 
@@ -219,12 +232,8 @@ def _later_versions(names: list[str], rosters: list[Roster]) -> list[Violation]:
     versions = [path.version for path in _paths(names) if isinstance(path, RosterPath)]
     if max(versions, default=0) <= len(rosters):
         return []
-    return [
-        violation(
-            "roster.missing",
-            Sentence("roster/{size}.json is missing, but later versions are there", len(rosters) + 1),
-        )
-    ]
+    text = Sentence("roster/{size}.json is missing, but later versions are there", len(rosters) + 1)
+    return [violation("roster.missing", text, file=f"roster/{len(rosters) + 1}.json")]
 
 
 def _paths(names: list[str]) -> list[RosterPath | LogPath]:

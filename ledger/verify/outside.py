@@ -13,6 +13,7 @@ from ledger.errors import Violation
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.cosignature import is_cosigned
 from ledger.tlog.policy import Policy, has_quorum
 from ledger.verify.ledger import Audit
 from ledger.verify.log import LogVerifier
@@ -34,15 +35,28 @@ def witnessed(audit: Audit, policy: Policy) -> Report:
         report = with_problem(report, "log.unwitnessed", Sentence("no roster here has {agency}", name))
     demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
     problems, warnings = list(report.problems), list(report.warnings)
+    witnesses = {}
     for name, agency in agencies.items():
         if (log := agency.log) is None:
             continue
         if name in demanded:
             problems += problems_of(str(log.origin), _violations(log, policy))
             warnings = [warning for warning in warnings if warning != log.unchecked_witnesses]
+            if names := _witnesses_of(log, policy):
+                witnesses[str(log.origin)] = names
         else:
             warnings.append(Sentence("{origin}: no outside witness was demanded", log.origin))
-    return replace(report, problems=tuple(problems), warnings=tuple(warnings))
+    report = replace(report, problems=tuple(problems), warnings=tuple(warnings), witnesses=witnesses)
+    is_complete = len(witnesses) == len(demanded) and len(problems) == len(audit.report.problems)
+    return replace(report, completed=report.completed | {"witnesses"}) if is_complete else report
+
+
+def _witnesses_of(log: LogVerifier, policy: Policy) -> tuple[str, ...]:
+    """Return the policy's names for the witnesses that have cosigned a log to its end."""
+    notes = [signed for signed in log.notes if parse_checkpoint(signed.text).size >= log.end]
+    return tuple(
+        name for name, key in policy.witnesses.items() if any(is_cosigned(signed, key) for signed in notes)
+    )
 
 
 def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from ledger.errors import LedgerError, Malformed, MissingData, Violation
 from ledger.governance.roster import Roster, check_chain, check_first, check_next, parse_roster, roster_hash
 from ledger.log import layout
-from ledger.log.layout import RosterPath, Source, read_file
+from ledger.log.layout import RosterPath, Source, format_tree_path, read_file
 from ledger.origin import recovery_key_name, root_key_name
 from ledger.rules import violation
 from ledger.sentence import Sentence
@@ -45,24 +45,21 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
     former: set[str] = set()
     while len(rosters) < layout.VERSIONS_MAX:
         version = len(rosters) + 1
-        try:
-            raw = read_file(source, RosterPath(version, is_note=False))
-            signatures = read_file(source, RosterPath(version, is_note=True))
-        except Malformed as error:
-            return rosters, [
-                violation("tree.limit", Sentence("roster version {version}: {problem}", version, error))
-            ]
-        except MissingData as error:
-            return rosters, [
-                violation("roster.missing", Sentence("roster version {version}: {problem}", version, error))
-            ]
+        files = {}
+        for path in (RosterPath(version, is_note=False), RosterPath(version, is_note=True)):
+            name = format_tree_path(path)
+            try:
+                files[name] = read_file(source, path)
+            except (Malformed, MissingData) as error:
+                rule = "tree.limit" if isinstance(error, Malformed) else "roster.missing"
+                text = Sentence("roster version {version}: {problem}", version, error)
+                return rosters, [violation(rule, text, file=name)]
+        raw, signatures = files.values()
         if raw is None and signatures is None and version > 1:
             return rosters, []
         if raw is None or signatures is None:
-            suffix = "json" if raw is None else "note"
-            return rosters, [
-                violation("roster.missing", Sentence("roster/{version}.{suffix} is missing", version, suffix))
-            ]
+            name = next(name for name, data in files.items() if data is None)
+            return rosters, [violation("roster.missing", Sentence("{path} is missing", name), file=name)]
         judged = _judge_roster(rosters, former, raw, signatures, ledger_id)
         if isinstance(judged, Violation):
             return rosters, [judged]
@@ -111,21 +108,22 @@ def _judge_roster(
             roster_hash(raw).hex(),
             ledger_id.hex(),
         )
-        return violation("roster.ledger_id", text)
+        return violation("roster.ledger_id", text, file=f"{name}.json")
     try:
         roster = parse_roster(raw)
     except Malformed as error:
-        return violation("roster.form", Sentence("{name}.json: {problem}", name, error))
+        return violation("roster.form", Sentence("{name}.json: {problem}", name, error), file=f"{name}.json")
     try:
         if rosters:
             check_chain(rosters[-1], roster, former)
     except LedgerError as error:
-        return violation("roster.chain", Sentence("{name}.json: {problem}", name, error))
+        return violation("roster.chain", Sentence("{name}.json: {problem}", name, error), file=f"{name}.json")
     try:
         if rosters:
             check_next(rosters[-1], roster, signatures)
         else:
             check_first(roster, signatures)
     except LedgerError as error:
-        return violation("roster.quorum", Sentence("{name}.note: {problem}", name, error))
+        text = Sentence("{name}.note does not sign {name}.json: {problem}", name, error)
+        return violation("roster.quorum", text, file=f"{name}.note")
     return roster

@@ -7,8 +7,9 @@ is not enough, because a valid repair or roster can cut entries off. So each ent
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import cache
 
 from ledger.errors import Malformed, Violation
 from ledger.forks import repair
@@ -17,9 +18,12 @@ from ledger.log.state import is_bound
 from ledger.origin import Head
 from ledger.rules import violation
 from ledger.sentence import Sentence
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.cosignature import cosigners
 from ledger.tlog.merkle import leaf_hash, root_of
-from ledger.verify.agency import AgencyVerifier
-from ledger.verify.ledger import Audit
+from ledger.tlog.note import KeyName, NoteVerifier, named
+from ledger.verify.agency import AgencyVerifier, witnesses_of
+from ledger.verify.ledger import Audit, cards_of
 from ledger.verify.log import LogVerifier
 from ledger.verify.report import LogProblem, Report, problems_of, with_problem
 
@@ -29,12 +33,14 @@ def states_of(old: Audit) -> dict[str, list[Head]]:
     return {agency.agency: [log.head for log in agency.logs if log.is_whole] for agency in old.agencies}
 
 
-def continued(old: Audit, new: Audit) -> Report:
+def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
     """Return the report on ``new``, with a problem for each part of ``old`` that it does not continue.
 
     ``new`` must have been audited with `states_of` ``old``, and the files of ``old`` must still be readable.
+    A rewrite names the agencies, and the ``outside`` witnesses, that have cosigned both histories.
     """
     report = new.report
+    witnesses = witnesses_of(cards_of([*old.agencies, *new.agencies]).values()) | named(outside)
     for before, after in zip(old.rosters, new.rosters, strict=False):
         if before.hash != after.hash:
             text = Sentence("the earlier dossier has another roster version {version}", before.version)
@@ -52,7 +58,9 @@ def continued(old: Audit, new: Audit) -> Report:
         for log, breach in _lost_branches(earlier, later):
             is_ended = any(repair.is_ended(log.head, end) for end in later.membership.final_heads.values())
             if (log in live or earlier.log is None) and not is_ended:
-                problems += problems_of(str(log.origin), [breach])
+                [problem] = problems_of(str(log.origin), [breach])
+                names = _double_cosigners(log, later, witnesses) if problem.code == "log.rewritten" else ()
+                problems.append(replace(problem, cosigners=names))
             else:
                 warnings.append(
                     Sentence(
@@ -62,7 +70,9 @@ def continued(old: Audit, new: Audit) -> Report:
                 )
         if len(problems) == known:
             problems += _removed_entries(earlier, later)
-    return replace(report, problems=tuple(problems), warnings=tuple(warnings))
+    report = replace(report, problems=tuple(problems), warnings=tuple(warnings))
+    is_complete = len(problems) == len(new.report.problems)
+    return replace(report, completed=report.completed | {"since"}) if is_complete else report
 
 
 def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
@@ -133,4 +143,48 @@ def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[t
 
 
 def _begins_with(log: LogVerifier, head: Head) -> bool:
-    return head.size < log.head.size and root_of(map(leaf_hash, log.leaves(0, head.size))) == head.root
+    return head.size < log.head.size and _root_at(log, head.size) == head.root
+
+
+def _root_at(log: LogVerifier, size: int) -> bytes:
+    return log.root_at(size) or root_of(map(leaf_hash, log.leaves(0, size)))
+
+
+def _double_cosigners(
+    lost: LogVerifier, later: AgencyVerifier, witnesses: Mapping[KeyName, NoteVerifier]
+) -> tuple[str, ...]:
+    """Return the witnesses that cosigned both a lost state of a branch and the history that replaces it.
+
+    A checkpoint from before the two histories diverge convicts nobody. Witnesses are compared by name,
+    because they may have changed their keys.
+    """
+    root_at, era = cache(_root_at), lost.origin.era
+    proven = [branch for branch in later.logs if branch.is_whole and branch.origin.era >= era]
+
+    def cosigned(branch: LogVerifier) -> list[tuple[int, set[str]]]:
+        return [
+            (parse_checkpoint(note.text).size, {name for name, _ in cosigners(note, witnesses)})
+            for note in branch.notes
+        ]
+
+    def is_shared(branch: LogVerifier, size: int) -> bool:
+        return (
+            branch.origin.era == era
+            and size <= branch.head.size
+            and root_at(branch, size) == root_at(lost, size)
+        )
+
+    before = [
+        (size, names)
+        for size, names in cosigned(lost)
+        if not any(is_shared(branch, size) for branch in proven)
+    ]
+    both = {
+        name
+        for branch in proven
+        for new_size, new_names in cosigned(branch)
+        for size, names in before
+        if not is_shared(branch, min(size, new_size))
+        for name in names & new_names
+    }
+    return tuple(sorted(both))

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import re
 from pathlib import Path
 
+import pytest
+
 from ledger.governance.events import Revoke
+from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from pledger.dossier import archive
 from pledger.dossier.audit import verify_place
 from tests.support.forked_logs import reopened
-from tests.support.ledger_files import certified, pinned, tree
-from tests.support.memory_ledger import HOUR, World
+from tests.support.ledger_files import certified, pinned, repaired, tree
+from tests.support.memory_ledger import HOUR, World, key
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten
 
@@ -95,3 +99,63 @@ def test_log_reads_a_dossier(tmp_path: Path) -> None:
     words = ("log", dossier, "--ledger", world.ledger_id.hex())
     assert [row["index"] for row in ask(*words, "--agency", "sport")["entries"]] == [0, 1]
     assert "centre, district, sport" in say(*words, code=2)
+
+
+def listed(page: Path, result: str) -> str:
+    """Return the report's list of the checks with a result."""
+    return "".join(re.findall(f'<ul id="{result}">(.*?)</ul>', page.read_text("utf-8"), re.DOTALL))
+
+
+def test_the_report_lists_no_failed_check_as_passed(tmp_path: Path) -> None:
+    page = tmp_path / "report.html"
+    say(*words_for(tmp_path, 1, 2), "--level", "certified", "--report", page, code=1)
+    for words in ("earlier dossier", "cosigned"):
+        assert words in listed(page, "failed") and words not in listed(page, "passed")
+
+
+@pytest.mark.parametrize(
+    ("names", "quorum", "code", "named"),
+    [
+        (["ministry"], "quorum ministry", 3, False),
+        (["notary", "ministry"], "group g any notary ministry\nquorum g", 0, True),
+    ],
+)
+def test_the_report_names_only_witnesses_that_have_cosigned(
+    tmp_path: Path, names: list[str], quorum: str, code: int, named: bool
+) -> None:
+    ledger_id, files = repaired()
+    keys = {
+        name: verifier_of(f"test/{name}/witness", key(f"{name} witness").public_key, TYPE_COSIGNATURE)
+        for name in names
+    }
+    policy, page = tmp_path / "policy.txt", tmp_path / "report.html"
+    policy.write_text("".join(f"witness {name} {format_vkey(keys[name])}\n" for name in names) + quorum)
+    copy = folder_with(files, tmp_path / "copy")
+    say("verify", copy, "--ledger", ledger_id.hex(), "--witnesses", policy, "--report", page, code=code)
+    assert "ministry" not in page.read_text("utf-8")
+    assert ("notary" in listed(page, "passed")) == ("witnesses" in listed(page, "passed")) == named
+    assert ("all agencies together" in listed(page, "not-run")) != named
+
+
+def test_a_damaged_copy_is_headed_by_the_file_and_not_by_a_repaired_fork(tmp_path: Path) -> None:
+    (ledger_id, files), path, page = repaired(), "log/district/2/checkpoint", tmp_path / "report.html"
+    words = ("verify", folder_with(files | {path: b""}, tmp_path / "copy"), "--ledger", ledger_id.hex())
+    printed = say(*words, "--report", page, code=1)
+    assert path in printed.partition("FAILED")[2].splitlines()[1] and "log.forked" not in printed
+    assert "two different histories" not in printed + page.read_text("utf-8")
+    value = json.loads(say(*words, "--json", code=1))
+    assert "log.forked" in {problem["code"] for problem in value["problems"]}
+    assert [value["problems"][at]["file"] for at in value["causes"]] == [path]
+
+
+def test_an_open_fork_is_the_headline_and_keeps_its_exit_code(tmp_path: Path) -> None:
+    (one, other), page = pinned([3, 2]), tmp_path / "report.html"
+    words = (
+        "verify",
+        folder_with(tree(one, other, shared=3), tmp_path / "copy"),
+        "--ledger",
+        one.world.ledger_id.hex(),
+    )
+    assert "\nFORKED: " in say(*words, "--report", page, code=3)
+    assert "<h1>Forked</h1>" in page.read_text("utf-8")
+    assert json.loads(say(*words, "--json", code=3))["verdict"] == "incomplete"

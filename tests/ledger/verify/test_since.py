@@ -9,11 +9,12 @@ import pytest
 
 from ledger.log.state import head_of
 from ledger.verify.changes import audited_counts, log_changes, roster_changes
+from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit
 from ledger.verify.since import continued, states_of
 from tests.support.attacks import covers
 from tests.support.forked_logs import cut, reopened, work
-from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
+from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, repaired, tree
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.rewrites import TRICKS, rewritten, shortened
 
@@ -95,3 +96,25 @@ def test_all_that_was_added_is_named() -> None:
         "sport: new entries: 3",
         "sport: new rights to write: 1",
     ]
+
+
+@pytest.mark.parametrize("sizes", [[3, 1], [1, 3], [2, 2]])
+def test_a_rewrite_names_those_who_cosigned_both_histories(sizes: list[int]) -> None:
+    """Sport has cosigned the earlier history only before the two diverge."""
+    before, after = pinned(sizes)
+    before.kept = {
+        "checkpoint.certified": before.cosigned(["centre"]),
+        "checkpoint.witnessed": before.cosigned(["sport"], 3),
+    }
+    old = audit(MemorySource(tree(before)), before.world.ledger_id)
+    new = audit(MemorySource(certified(tree(after), after)), after.world.ledger_id, compared=states_of(old))
+    [problem] = continued(old, new).problems
+    assert (problem.code, problem.cosigners) == ("log.rewritten", ("test/centre/witness",))
+
+
+def test_a_damaged_copy_is_not_blamed_on_a_rewrite() -> None:
+    (ledger_id, files), path = repaired(), "log/district/1/checkpoint"
+    old = audit(MemorySource(files), ledger_id)
+    new = audit(MemorySource(files | {path: b""}), ledger_id, compared=states_of(old))
+    found = findings_of(continued(old, new))
+    assert ([problem.file for problem in found.causes], found.checks["since"]) == ([path], "not_run")

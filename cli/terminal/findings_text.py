@@ -1,0 +1,107 @@
+"""Puts the findings of a verification into words. The terminal, the report and the office all show these."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from ledger.sentence import Sentence
+from ledger.verify.findings import Findings, Result
+from ledger.verify.report import Check, LogProblem, Report
+from pledger.i18n import say, translated, translated_under
+
+LEDGER_VERIFIED = Sentence(
+    "No entry was changed, and each author had the right to write. The logs have only hashes of the "
+    "pupils' records, so nothing is said about their content."
+)
+_QUESTIONS: Mapping[Check, Sentence] = {
+    "rosters": Sentence("Whether each version of the list of agencies is signed by those who may change it."),
+    "entries": Sentence(
+        "Whether each entry follows the one before, and is signed by a key that could write."
+    ),
+    "files": Sentence("Whether each file fits the signed entries."),
+    "forks": Sentence("Whether each log has a single history."),
+    "certified": Sentence("Whether the other agencies have cosigned the newest entries."),
+    "witnesses": Sentence("Whether witnesses from outside the ledger have cosigned the logs."),
+    "since": Sentence("Whether each log continues an earlier dossier."),
+}
+_ANSWERS: Mapping[Check, Sentence] = {
+    "rosters": Sentence("Each version of the list of agencies is signed by those who may change it."),
+    "entries": Sentence(
+        "Each entry follows the one before, and is signed by a key that could write on that day."
+    ),
+    "files": Sentence("Each file fits the signed entries, unless a note below names it."),
+    "forks": Sentence("These files show no fork without a repair."),
+    "certified": Sentence("A quorum of the agencies has cosigned each log."),
+    "witnesses": Sentence("Outside witnesses have cosigned: {names}."),
+    "since": Sentence("Each log continues the earlier dossier {path}."),
+}
+
+
+def meaning_of(findings: Findings) -> Iterator[str]:
+    """Yield the sentences below the headline: each proven fork, then the first other cause."""
+    for fork in findings.forks:
+        if fork.code == "log.rewritten":
+            yield say(
+                "{agency} has signed two different histories of its log: it has replaced the earlier one.",
+                fork.agency,
+            )
+        else:
+            yield say(
+                "{agency} has signed two different histories of its log, and no repair is certified.",
+                fork.agency,
+            )
+        if fork.cosigners:
+            yield say("These witnesses have cosigned both histories: {names}.", ", ".join(fork.cosigners))
+    yield from map(_cause_text, findings.others[:1])
+    for file in findings.false_cosignatures:
+        yield say("{path} has a cosignature that is not valid.", file)
+    for agency in dict.fromkeys(fork.agency for fork in findings.undecided_forks):
+        yield say("This copy cannot show whether {agency} has repaired a fork: get another copy.", agency)
+
+
+def _cause_text(problem: LogProblem) -> str:
+    text = translated_under(problem.code, problem.text)
+    if problem.code == "leaf.version":
+        return say("Upgrade this program: a later version has written some entries.")
+    if not problem.is_false:
+        detail = f"{problem.log}: {text}" if problem.log and not problem.file else text
+        return say("Something is missing: {problem}.", detail)
+    if problem.fault == "owner" and problem.index is not None:
+        return say(
+            "Verification failed at entry {index} of {origin}, which the agency has signed.",
+            problem.index,
+            problem.log,
+        )
+    if problem.fault == "bundle" and problem.file:
+        return say("This copy is damaged or forged: verification failed at {path}.", problem.file)
+    return say("Verification failed: {problem}.", text)
+
+
+def consequences_text(findings: Findings) -> str:
+    """Return the line that stands for the problems that are folded away."""
+    return say(
+        "{count} more problem may follow from that",
+        len(findings.consequences),
+        plural="{count} more problems may follow from that",
+    )
+
+
+def check_lines(report: Report, findings: Findings, since: str | None) -> Mapping[Result, Sequence[str]]:
+    """Return a sentence for each check, by its result. ``since`` is the path of the earlier dossier."""
+    names = "; ".join(f"{', '.join(names)} ({origin})" for origin, names in report.witnesses.items())
+    lines: dict[Result, list[str]] = {"passed": [], "failed": [], "not_run": []}
+    for check, result in findings.checks.items():
+        answer = say(_ANSWERS[check], names=names, path=since)
+        lines[result].append(answer if result == "passed" else translated(_QUESTIONS[check]))
+    witnessed = {log.agency for log in report.logs if log.origin in report.witnesses}
+    are_all_witnessed = findings.checks["witnesses"] == "passed" and witnessed == {
+        log.agency for log in report.logs
+    }
+    if not are_all_witnessed and findings.checks["since"] == "not_run":
+        lines["not_run"].append(say("Whether all agencies together have replaced an earlier history."))
+    return lines
+
+
+def fault_of(problem: LogProblem) -> str:
+    """Return whose fault a problem is for people. The report's format has no word for nobody."""
+    return "nobody" if problem.code == "leaf.version" else problem.fault

@@ -1,0 +1,185 @@
+"""Sorts the problems of a report into causes and consequences, and says how each check has ended.
+
+One damaged file breaks many rules: its era is not proven, so a repair is not certified, so an old fork is
+open. The report lists all of them, as docs/FORMAT.md demands. People are told the cause, and every headline,
+page and list of checks is made from `Findings`. Nothing here changes a verdict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import product
+from operator import attrgetter
+from typing import Literal, TypeAlias, get_args
+
+from ledger.log.layout import LogPath, parse_tree_path
+from ledger.origin import parse_origin
+from ledger.rules import RULES
+from ledger.verify.report import Check, LogProblem, Report, VerdictWord
+
+Result: TypeAlias = Literal["passed", "failed", "not_run"]
+
+_FORKS = frozenset({"log.forked", "log.rewritten"})
+_HARMLESS = frozenset({"tile.content", "vkey.content"})
+"""Files on which no other check depends."""
+_UNDECIDED = frozenset({"log.missing", "reconcile.missing", "adopt.undecided", "leaf.version"})
+_NEED_A_REPAIR = frozenset({"log.forked", "log.unexplained"})
+_NEED_WHOLE_LOGS = (
+    _FORKS | _NEED_A_REPAIR | {"log.level", "log.unwitnessed", "log.shortened", "log.late_entry"}
+)
+_GAPS = _UNDECIDED | {"roster.missing", "reconcile.limit"}
+"""Rules that keep a check from running, and do not make it fail."""
+_CHECKS: Mapping[str, tuple[Check, ...]] = {
+    **{name: ("rosters",) for name, rule in RULES.items() if rule.verdict == "roster"},
+    **{name: ("entries",) for name, rule in RULES.items() if rule.verdict == "leaf"},
+    "reconcile.lists": ("entries",),
+    "checkpoint.moved": ("entries",),
+    **dict.fromkeys(("log.forked", "log.unexplained", "log.late_entry"), ("forks",)),
+    "log.rewritten": ("forks", "since"),
+    "log.shortened": ("since",),
+    "log.level": ("certified",),
+    "log.unwitnessed": ("witnesses",),
+}
+"""The checks that a broken rule belongs to. All other rules belong to ``files``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Findings:
+    """What a report means for people."""
+
+    verdict: VerdictWord
+    forks: Sequence[LogProblem]
+    """The proofs that an agency has signed two histories, where no damage can hide a repair."""
+    others: Sequence[LogProblem]
+    """The other problems that follow from no problem, the gravest first."""
+    consequences: Sequence[LogProblem]
+    """The problems that a whole and undamaged copy may not have."""
+    false_cosignatures: Sequence[str]
+    """The files that would perhaps certify a repair, if all their cosignatures were valid."""
+    checks: Mapping[Check, Result]
+
+    @property
+    def headline(self) -> str:
+        """The verdict, or "forked" if a proven fork is the reason why it is incomplete."""
+        return "forked" if self.forks and self.verdict == "incomplete" else self.verdict
+
+    @property
+    def causes(self) -> list[LogProblem]:
+        """All problems that follow from no problem."""
+        return [*self.forks, *self.others]
+
+    @property
+    def undecided_forks(self) -> list[LogProblem]:
+        """The forks of which the copy cannot show whether they are repaired."""
+        return [problem for problem in self.consequences if problem.code in _FORKS]
+
+
+def findings_of(report: Report) -> Findings:
+    """Return the causes, the consequences and the result of each check."""
+    damage = _Damage(report)
+    causes, consequences, seen = list[LogProblem](), list[LogProblem](), set[tuple[str, str]]()
+    for problem in sorted(report.problems, key=_gravity):
+        topic = _topic(problem)
+        (consequences if topic in seen or damage.explains(problem) else causes).append(problem)
+        if topic is not None:
+            seen.add(topic)
+    broken_files = [problem for problem in consequences if problem.file]
+    failed = {
+        check
+        for problem in (*causes, *broken_files)
+        if problem.code not in _GAPS
+        for check in _checks_of(problem)
+    }
+    passed = report.completed - {check for problem in report.problems for check in _checks_of(problem)}
+    return Findings(
+        verdict=report.verdict,
+        forks=[problem for problem in causes if problem.code in _FORKS],
+        others=[problem for problem in causes if problem.code not in _FORKS],
+        consequences=consequences,
+        false_cosignatures=list(
+            dict.fromkeys(file for problem in consequences for file in damage.false_cosignatures(problem))
+        ),
+        checks={
+            check: "failed" if check in failed else "passed" if check in passed else "not_run"
+            for check in get_args(Check)
+        },
+    )
+
+
+class _Damage:
+    """Knows what a copy has lost of each agency's log. The agency "" stands for the rosters."""
+
+    def __init__(self, report: Report) -> None:
+        losses = list(filter(_is_loss, report.problems))
+        self._logs = {loss.log for loss in losses}
+        self._stages = {(loss.agency, _stage(loss)) for loss in losses}
+        self._outdated = {loss.agency for loss in losses if loss.code == "log.missing" and not loss.file}
+        origins = {log.origin for log in report.logs} | (self._logs - {""})
+        self._last_era = {
+            origin.agency: origin.era for origin in sorted(map(parse_origin, origins), key=attrgetter("era"))
+        }
+        self._bad_notes: dict[str, dict[int, str]] = {}
+        for file in report.false_cosignatures:
+            if isinstance(path := parse_tree_path(file), LogPath):
+                self._bad_notes.setdefault(path.agency, {})[path.era] = file
+
+    def explains(self, problem: LogProblem) -> bool:
+        """Return whether a problem may be gone once the copy is whole."""
+        if problem.code == "log.rewritten":  # the damaged branch may be the one that a repair has closed
+            return self._may_be_repaired(problem) and problem.log in self._logs
+        if problem.code in _NEED_A_REPAIR:
+            return self._may_be_repaired(problem) and bool(
+                self._logs or any(self.false_cosignatures(problem))
+            )
+        if problem.code == "log.level":  # cosignatures count by the cards in the other logs
+            return bool(self._logs)
+        return not self._stages.isdisjoint(product(("", problem.agency), range(_stage(problem))))
+
+    def false_cosignatures(self, problem: LogProblem) -> Iterator[str]:
+        """Yield the files with a false cosignature in the eras that could repair a fork."""
+        if problem.code in _NEED_A_REPAIR:
+            forked_era = parse_origin(problem.log).era
+            yield from (
+                file for era, file in self._bad_notes.get(problem.agency, {}).items() if era > forked_era
+            )
+
+    def _may_be_repaired(self, fork: LogProblem) -> bool:
+        """Return whether there is a sign of a later era, or of a later roster that could drop the agency."""
+        has_later_era = self._last_era.get(fork.agency, 0) > parse_origin(fork.log).era
+        return has_later_era or fork.agency in self._outdated or "" in self._logs
+
+
+def _stage(problem: LogProblem) -> int:
+    """Return 0 for a fault in a file, 1 for what is undecided without a file, 2 for what needs whole logs."""
+    if problem.code in _NEED_WHOLE_LOGS:
+        return 2
+    is_missing_file = problem.code == "log.missing" and problem.file
+    return int(problem.code in _UNDECIDED and not is_missing_file)
+
+
+def _is_loss(problem: LogProblem) -> bool:
+    """Return whether a problem keeps the verifier from using a part of the ledger."""
+    is_placed = problem.file or problem.log
+    return (
+        bool(is_placed)
+        and problem.fault == "bundle"
+        and _stage(problem) < 2
+        and problem.code not in _HARMLESS
+    )
+
+
+def _gravity(problem: LogProblem) -> tuple[bool, int, bool]:
+    """Sort false before missing, then by stage, then an agency's own fault before damage to the copy."""
+    return not problem.is_false, _stage(problem), problem.fault == "bundle"
+
+
+def _topic(problem: LogProblem) -> tuple[str, str] | None:
+    """Return a key that the problems share of which only the first is a cause; None if each is a cause."""
+    if _is_loss(problem):
+        return problem.log, "loss"
+    return (problem.log, problem.code) if problem.code in _FORKS else None
+
+
+def _checks_of(problem: LogProblem) -> tuple[Check, ...]:
+    return _CHECKS.get(problem.code, ("files",))

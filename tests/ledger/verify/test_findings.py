@@ -1,0 +1,92 @@
+"""Tests of `ledger.verify.findings`: the first cause is named, and a check passes only if it has run."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from ledger.verify.findings import Findings, findings_of
+from ledger.verify.ledger import verify
+from ledger.verify.report import Level
+from tests.support.forked_logs import reopened
+from tests.support.ledger_files import pinned, repaired, tree
+from tests.support.memory_ledger import Files, MemorySource, World, judged, record
+
+LEDGER_ID, FILES = repaired()
+NEEDED = [path for path in judged(FILES) if not re.search("/evidence/|/unexplained/|roster/1.json", path)]
+"""The files that a verdict needs. With another first roster they are the files of another ledger."""
+
+
+def findings(files: Files, ledger_id: bytes = LEDGER_ID, level: Level = "leaf") -> Findings:
+    return findings_of(verify(MemorySource(files), ledger_id, level=level))
+
+
+def with_result(found: Findings, result: str) -> set[str]:
+    return {check for check in found.checks if found.checks[check] == result}
+
+
+@pytest.mark.parametrize("path", NEEDED)
+def test_one_damaged_file_is_the_one_cause_and_the_old_fork_is_none(path: str) -> None:
+    found = findings(FILES | {path: FILES[path][:-3]}, level="certified")
+    assert (found.headline, [problem.file for problem in found.causes]) == ("failed", [path])
+    assert not found.forks and with_result(found, "failed") <= {"rosters", "files"}
+
+
+@pytest.mark.parametrize("path", [path for path in NEEDED if "/entries/" in path])
+@pytest.mark.parametrize("at", [10, -3])
+def test_a_changed_leaf_names_its_bundle(path: str, at: int) -> None:
+    data = bytearray(FILES[path])
+    data[at] ^= 1
+    found = findings(FILES | {path: bytes(data)}, level="certified")
+    assert [problem.file for problem in found.causes] == [path] and "entries" not in with_result(
+        found, "passed"
+    )
+
+
+@pytest.mark.parametrize(
+    "path", [path for path in NEEDED if "/entries/" in path or path.endswith("/checkpoint")]
+)
+def test_one_missing_file_is_the_one_cause(path: str) -> None:
+    found = findings({name: data for name, data in FILES.items() if name != path}, level="certified")
+    assert (found.headline, [problem.file for problem in found.causes]) == ("incomplete", [path])
+    assert (with_result(found, "passed"), with_result(found, "failed")) == ({"rosters"}, set())
+
+
+def test_a_false_cosignature_on_a_repair_is_named_instead_of_the_fork() -> None:
+    path = "log/district/2/checkpoint.certified"
+    found = findings(FILES | {path: FILES[path].replace(b"sport/witness", b"spurt/witness")})
+    assert (found.headline, found.false_cosignatures, found.checks["forks"]) == (
+        "incomplete",
+        [path],
+        "not_run",
+    )
+
+
+def test_a_fork_is_the_headline_until_its_repair_is_certified() -> None:
+    one, other = pinned([3, 2])
+    for eras in ((), (reopened([one, other]),)):
+        found = findings(tree(one, other, eras=eras, shared=3), one.world.ledger_id)
+        assert (found.verdict, found.headline, found.checks["forks"]) == ("incomplete", "forked", "failed")
+
+
+def test_damage_elsewhere_hides_no_open_fork() -> None:
+    one, other = pinned([3, 2])
+    found = findings(tree(one, other, shared=3) | {"log/sport/1/checkpoint": b""}, one.world.ledger_id)
+    assert [problem.code for problem in found.causes] == ["log.forked", "checkpoint.form"]
+
+
+def test_an_agency_does_not_hide_its_invalid_entry_behind_a_damaged_file() -> None:
+    world = World()
+    log = world.logs["sport"]
+    log.append(log.leaf(log.private([record()], by="stranger")))
+    found = findings(world.tree() | {"log/centre/1/checkpoint": b""}, world.ledger_id)
+    assert [problem.code for problem in found.causes] == ["author.unknown", "checkpoint.form"]
+
+
+def test_a_check_has_passed_only_if_it_has_run() -> None:
+    basic, world = {"rosters", "entries", "files", "forks"}, World()
+    assert with_result(findings(FILES), "passed") == basic | {"certified"}
+    assert findings(world.tree(), world.ledger_id).checks["certified"] == "not_run"
+    assert findings(world.tree(), world.ledger_id, "certified").checks["certified"] == "failed"
+    assert with_result(findings({}), "passed") == set()
