@@ -34,7 +34,7 @@ def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> 
     ]
     verdict = list(map(_accusation, convicted)) or [say("These files show no fault of the node.")]
     unchecked = say(
-        "Not checked: the parts of the file that have no proof, "
+        "Not checked: whose records these are, the parts of the file that have no proof, "
         "and whether a key that signed a record was stolen."
     )
     output.show({"convicted": value}, *(_summary(*file) for file in files.items()), *verdict, unchecked)
