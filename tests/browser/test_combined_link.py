@@ -249,23 +249,20 @@ def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(
 
 def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
     school, club, music = (county.slip(agency) for agency in ("council", "sport", "music"))
+    stranger, twice = county.slip("sport", "Anna Nadia Fernleigh"), club.part(school)
     for refused in (
         ("elsewhere", club.part(school)[1]),
         (club.url, club.part(school)[1]),
         club.part(school, is_part=0),  # a namesake's certificate
         ("music", club.part(school)[1]),
+        stranger.part(school, name=NAME),
+        stranger.part(school, name=NAME, salt_end=b"Anna "),
     ):
         assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
         assert "was refused" in phone.text and "2nd place" not in phone.text
     nested = school.check_address(club.part(school, parts=[music.part(school)]))
     assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
-    stranger, twice = county.slip("sport", "Anna Nadia Fernleigh"), club.part(school)
-    for forged in (
-        school.check_address(name="Another Child"),
-        school.check_address(stranger.part(school, name=NAME)),
-        school.check_address(stranger.part(school, name=NAME, salt_end=b"Anna ")),
-        school.check_address(twice, twice),
-    ):
+    for forged in (school.check_address(name="Another Child"), school.check_address(twice, twice)):
         assert checked(phone, forged) == "Not genuine" and "Silver" not in phone.text
     assert phone.complaints(but=["403"]) == []
 
@@ -302,7 +299,18 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
     lies |= {"about": ministry, "records": [prize, prize | {"kind": "project", "by": ministry}]}
     assert verdict(phone, address) == ("green", GREEN)
     assert f"Registered by {TITLES['sport']}" in phone.text and "Ministry" not in phone.text
+    fields = {"subject_title": "Swimming", "term": "t1", "result_type": "term", "value": "9", "scale": "gcse"}
+    mark = {"kind": "subject_result", "period": "2025/2026", "fields": fields}
+    year = {"period": "2025/2026", "held": 1, "level": 1, "has_gaps": 0}
+    lies |= {"records": [mark], "years": [year]}
+    assert verdict(phone, address) == ("green", GREEN)
     for lie in (
+        {"records": [mark], "years": [year | {"held": 0}]},
+        {"records": [mark], "years": [year, year]},
+        {"records": [mark], "years": []},
+        {"years": [year | {"held": 2**53}]},
+        {"until": "1999-01-01"},
+        {"who": "00" * 32},
         {"missing": None},
         {"records": 7},
         {"until": {}},
