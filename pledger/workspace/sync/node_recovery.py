@@ -79,7 +79,8 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
             session.ask(partial(resend_proof, proof))
         if has_all_entries:
             session.ask(partial(say_resent, report))
-    except (Unreachable, ProblemAnswer, Malformed, VerificationError):
+    except (Unreachable, ProblemAnswer, Malformed, VerificationError) as error:
+        session.screen.tell(News(code="node.not_asked", detail=str(error)))
         return
     session.note_resent()
     if groups:
