@@ -12,6 +12,7 @@ from typing import Literal, TypeAlias
 NewsCode: TypeAlias = Literal[
     "clock.wrong",
     "colleagues.failed",
+    "colleagues.file_refused",
     "entry.dropped",
     "entry.recorded",
     "entry.refused",

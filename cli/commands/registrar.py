@@ -197,9 +197,9 @@ def renew_command(
     if until < today:
         raise Usage("--until {day} is in the past", until)
     agency = open_agency(agency_dir, url)
-    registrar, scopes = _unlock_with_scopes(agency, passphrase_file)
     with output.progress() as progress:
         authority = newest_authority(agency, progress)
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
     grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
     if school and not grants:
         raise Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(school))
@@ -224,7 +224,7 @@ def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.da
         scope = grant.scope
         return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
 
-    no_content = say("another registrar granted it, and your passphrase does not open the node's keys")
+    no_content = say("another registrar granted it, and the node's database cannot be read here")
     left_out = [
         *(value_of(grant) | {"why": translated(why)} for grant, why in plan.left_out),
         *({"key": key.hex(), "school": None, "role": None, "why": no_content} for key in unread),
@@ -305,7 +305,7 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path, passphras
     with output.progress() as progress:
         authority = read_authority(progress)
     try:
-        role_of = find_roles(passphrase_file) if authority.grants else _no_role
+        role_of = find_roles(authority, passphrase_file) if authority.grants else _no_role
     except LedgerError as error:
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
         role_of = _no_role
@@ -333,26 +333,32 @@ def _no_role(_: Grant) -> tuple[None, None]:
     return None, None
 
 
-def _roles_of_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> RoleOf:
+def _roles_of_registrar(
+    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
+) -> RoleOf:
     """Read school and role of the agency's grants."""
-    _, scopes = _unlock_with_scopes(agency, passphrase_file)
+    _, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
     roles = {commitment: (scope.unit, scope.role) for commitment, scope in scopes.items()}
     return lambda grant: roles.get(grant.scope, (None, None))
 
 
 def _unlock_with_scopes(
-    agency: AgencyDirectory, passphrase_file: Path | None
+    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
 ) -> tuple[SigningKey, Mapping[bytes, Scope]]:
-    """Return the registrar's key, and the content of the agency's grants by hash."""
+    """Return the registrar's key, and the content of the agency's grants by hash. Say why any is missing."""
     from cli.terminal.agency_prompts import node_passphrase
     from node.admin.renewal import read_scopes
 
     passphrase = node_passphrase(agency.path, passphrase_file)
     registrar = agency.unlock(passphrase)
-    return registrar, read_scopes(agency, registrar, passphrase)
+    scopes, failure = read_scopes(agency, registrar, passphrase)
+    granted = {placed.grant.scope for grants in authority.grants.values() for placed in grants}
+    if failure is not None and not granted <= scopes.keys():
+        output.remark(say("the grants of other registrars cannot be read here: {problem}", failure))
+    return registrar, scopes
 
 
-def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
+def _roles_at_school(home: Path, _: Authority, passphrase_file: Path | None) -> RoleOf:
     """Ask the node for school and role of the rights at the own school.
 
     The answer names a grant only by key and last day, so grants that share both show all their roles.

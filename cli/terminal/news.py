@@ -13,6 +13,7 @@ from pledger.news import News, NewsCode
 SENTENCES: Mapping[NewsCode, Sentence] = {
     "clock.wrong": Sentence("this computer's clock says {here}, the node's {there} (UTC)"),
     "colleagues.failed": Sentence("nothing was exchanged with colleagues: {problem}"),
+    "colleagues.file_refused": Sentence("a file in the shared folder was not taken: {problem}"),
     "entry.dropped": Sentence(
         "entry {entry}, which had waited, has records that the node calls recorded already. They "
         "were dropped here: {records}"

@@ -107,6 +107,7 @@ def test_all_grants_from_another_computer_are_renewed(registrar: Registrar, agen
     aside = keys.rename(keys.with_suffix(".aside"))
     answer = registrar.staff(*renew)
     assert (len(answer["renewed"]), len(answer["left_out"])) == (0, 17)
+    assert keys.name in say("staff", "list", "--agency-dir", agency.directory)
     aside.rename(keys)
     answer = registrar.staff(*renew)
     assert ([row["role"] for row in answer["renewed"]], answer["left_out"]) == (["class_teacher"] * 17, [])

@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from ledger.errors import MissingData
 from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level
@@ -82,6 +83,17 @@ def test_an_agency_does_not_hide_its_invalid_entry_behind_a_damaged_file() -> No
     log.append(log.leaf(log.private([record()], by="stranger")))
     found = findings(world.tree() | {"log/centre/1/checkpoint": b""}, world.ledger_id)
     assert [problem.code for problem in found.causes] == ["author.unknown", "checkpoint.form"]
+
+
+def test_evidence_that_cannot_be_read_is_missing() -> None:
+    class Unreadable(MemorySource):
+        def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+            if path == "log/district/1/evidence/0":
+                raise MissingData("permission denied")
+            return super().read(path, offset, bytes_max=bytes_max)
+
+    found = findings_of(verify(Unreadable(FILES), LEDGER_ID))
+    assert (found.verdict, found.checks["forks"]) == ("incomplete", "not_run")
 
 
 def test_a_check_has_passed_only_if_it_has_run() -> None:
