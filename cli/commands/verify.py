@@ -279,6 +279,7 @@ def _details(report: Report, findings: Findings, explanation: Sequence[str]) -> 
         yield say("and {count} more problems (--json lists them)", more)
     if findings.consequences:
         yield say("{text} (see --json)", consequences_text(findings))
+        return  # the notes follow from the damage too
     yield from (say("note: {text}", translated(warning)) for warning in report.warnings[:PROBLEMS_SHOWN])
     if (more := len(report.warnings) - PROBLEMS_SHOWN) > 0:
         yield say("and {count} more notes (--json lists them)", more)

@@ -92,14 +92,14 @@ def findings_of(report: Report) -> Findings:
         for check in _checks_of(problem)
     }
     passed = report.completed - {check for problem in report.problems for check in _checks_of(problem)}
+    cosigned = {file for problem in consequences for file in damage.false_cosignatures(problem)}
     return Findings(
         verdict=report.verdict,
         forks=[problem for problem in causes if problem.code in _FORKS],
         others=[problem for problem in causes if problem.code not in _FORKS],
         consequences=consequences,
-        false_cosignatures=list(
-            dict.fromkeys(file for problem in consequences for file in damage.false_cosignatures(problem))
-        ),
+        # A damaged file can take away the card by which a true cosignature counts.
+        false_cosignatures=[] if any(problem.file for problem in causes) else sorted(cosigned),
         checks={
             check: "failed" if check in failed else "passed" if check in passed else "not_run"
             for check in get_args(Check)

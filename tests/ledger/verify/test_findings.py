@@ -31,6 +31,7 @@ def with_result(found: Findings, result: str) -> set[str]:
 def test_one_damaged_file_is_the_one_cause_and_the_old_fork_is_none(path: str) -> None:
     found = findings(FILES | {path: FILES[path][:-3]}, level="certified")
     assert (found.headline, [problem.file for problem in found.causes]) == ("failed", [path])
+    assert not found.false_cosignatures
     assert not found.forks and with_result(found, "failed") <= {"rosters", "files"}
 
 
