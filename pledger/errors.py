@@ -20,6 +20,21 @@ class Usage(Malformed):
     """The command cannot be run with the typed arguments. The message says what to type instead."""
 
 
+class OtherCopy(Usage):
+    """Another copy of an agency's node answers at one of the agency's addresses."""
+
+    def __init__(self, agency: str, url: str) -> None:
+        """Keep the address at which the copy answers."""
+        super().__init__(
+            "another copy of the node of {agency} answers at {url}, and two copies must never both record. "
+            "Staff and agencies reach that copy, so keep it, and do not run this one. If this one is to "
+            "replace it, stop that copy first",
+            agency,
+            url,
+        )
+        self.url = url
+
+
 class Undone(LedgerError):
     """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 

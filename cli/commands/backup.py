@@ -12,13 +12,15 @@ the log continues. After that the user only has to start the node.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
 from cli.terminal import output
-from cli.terminal.agency_prompts import NODE_KEYS, node_passphrase, unlock_root_key
+from cli.terminal.agency_prompts import NODE_KEYS, ask_root_key_file, node_passphrase, unlock_root_key
+from cli.terminal.node_commands import NodeCommands
 from cli.terminal.options import (
     ADDRESS,
     EXISTING_FILE,
@@ -29,14 +31,17 @@ from cli.terminal.options import (
     command,
     directory_option,
     group,
+    ignore_copy_option,
     now,
     passphrase_option,
     root_passphrase_option,
     yes_option,
 )
 from cli.terminal.prompts import check_wanted, take_passphrase
-from ledger.origin import Origin
-from node.admin.backup import KEEP, SUFFIX, back_up, check_backup, warnings
+from node.admin.backup import KEEP, SUFFIX, back_up, check_backup, place_warnings
+from node.admin.copies import check_only_copy
+from node.admin.eras import EraDecision
+from node.admin.file_checks import root_key_warnings
 from node.admin.keys import RootKey
 from node.admin.restore import (
     KEYS_LOST,
@@ -88,7 +93,8 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
     passphrase = node_passphrase(directory, passphrase_file)
     target = folder / f"{config.agency}-{time:%Y-%m-%d-%H%M%S}{SUFFIX}"
     done = back_up(config, passphrase, target, keys, int(time.timestamp()), keep=keep)
-    size, remarks = target.stat().st_size, warnings(config, (folder, keys))
+    size = target.stat().st_size
+    remarks = [*root_key_warnings(config.directory / "keys"), *place_warnings(config, (folder, keys))]
     remarks += [
         f"{directory / damage.name} is damaged or gone: its last copy stays" for damage in done.left_out
     ]
@@ -124,6 +130,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
 @click.option("--from", "url", metavar="URL", help="If nothing is left: the node of another agency.")
 @click.option("--ledger", "ledger_id", type=HEX32, help="With --from: the ledger id.")
 @click.option("--listen", help="With --from: address and port to bind, if not those of the agency's card.")
+@ignore_copy_option
 @passphrase_option
 @root_passphrase_option
 @yes_option
@@ -137,6 +144,7 @@ def restore_node(
     url: str | None,
     ledger_id: bytes | None,
     listen: str | None,
+    ignores_copy: bool,
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
     yes: bool,
@@ -157,71 +165,96 @@ def restore_node(
         return
     check_root_meets_no_link(directory)
     check_stopped(directory)
+    root_key = root_key or ask_root_key_file()
+    if ignores_copy and root_key is None:
+        raise Usage("only the holder of the root key can ignore another copy: add --root-key")
     root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
+    restoring = _Restoring(
+        directory=directory, passphrase_file=passphrase_file, ignores_copy=ignores_copy, yes=yes
+    )
     if file is not None and keys is not None:
-        passphrase = node_passphrase(directory, passphrase_file)
-        made, said = _unpack(file, keys, directory, root, passphrase, yes=yes)
-        if root is None:
-            output.show(
-                {"directory": str(directory), "made": made},
-                *said,
-                f"  what comes next: pledger node doctor --dir {directory}",
-            )
-            return
-        origin = continue_log(load_config(directory), RESTORED, root, passphrase, now, is_whole=False)
+        restoring.from_backup(file, keys, root)
     elif root is None:
         raise Usage("give a backup, or the root key with --root-key")
+    elif (directory / FILE_NAME).exists():
+        restoring.with_new_keys(root)
+    elif url is None or ledger_id is None:
+        raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
     else:
-        is_lost = not (directory / FILE_NAME).exists()
-        if is_lost:
-            if url is None or ledger_id is None:
-                raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
-            rebuild_directory(url, ledger_id, root.signer.public_key, directory, listen)
-        origin, said = _renew_keys(directory, root, passphrase_file, yes=yes)
-        if is_lost:
-            said.append(f"  {FILE_NAME} is new: write your own settings into it again, such as proxies")
-    output.show(
-        {"directory": str(directory), "origin": str(origin)},
-        *said,
-        f"  it goes on as {origin}: pledger node run --dir {directory}",
-    )
-
-
-def _unpack(
-    file: Path, keys: Path, directory: Path, root: RootKey | None, passphrase: str, *, yes: bool
-) -> tuple[int, list[str]]:
-    """Ask if an agency is in the directory, and unpack a backup; return its time and the lines to show."""
-    plan = plan_restore(directory, now())
-    if plan.replaced:
-        check_wanted(
-            f"Move the node's files in {plan.directory} to {plan.lost_name}, and restore the backup?", yes=yes
+        rebuild_directory(
+            url, ledger_id, root.signer.public_key, directory, listen, ignores_copy=ignores_copy
         )
-    made = apply_restore(plan, file, keys, passphrase, root)
-    renamed = [_left_over_line(plan.lost_name)] if plan.replaced else []
-    return made, [f"restored {plan.directory} as it was on {_time_text(made)} UTC", *renamed]
+        restoring.with_new_keys(
+            root, f"  {FILE_NAME} is new: write your own settings into it again, such as proxies"
+        )
 
 
-def _renew_keys(
-    directory: Path, root: RootKey, passphrase_file: Path | None, *, yes: bool
-) -> tuple[Origin, list[str]]:
-    """Ask, then give a node new keys and a new era; return the era's name and the lines to show."""
-    config = load_config(directory)
-    plan = plan_renewal(config, root, now())
-    question = (
-        f"Make new keys for {config.agency}? The old files in {directory} are moved to {plan.lost_name}."
-    )
-    check_wanted(question, yes=yes)
-    passphrase = node_passphrase(directory, passphrase_file, is_new=True)
-    is_whole = apply_renewal(plan, passphrase, now())
-    origin = continue_log(config, KEYS_LOST, root, passphrase, now, is_whole=is_whole)
-    return origin, [
-        f"{config.agency} has new keys",
-        _left_over_line(plan.lost_name),
-        f"  if the passphrase is new, write it into {config.directory}.passphrase",
-        "  the next backup replaces the copy of the old keys; older backups open only with that copy",
-        "  once the node runs, grant each member of staff the rights again (pledger staff grant); then they "
-        "open pledger office, which sends the contents again",
-    ]
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Restoring:
+    """The two ways to restore a stopped node. Each asks, does the work, and shows the answer."""
+
+    directory: Path
+    passphrase_file: Path | None
+    ignores_copy: bool
+    yes: bool
+
+    def from_backup(self, file: Path, keys: Path, root: RootKey | None) -> None:
+        """Unpack a backup. With the root key, also sign the era in which the log goes on."""
+        passphrase, plan = (
+            node_passphrase(self.directory, self.passphrase_file),
+            plan_restore(self.directory, now()),
+        )
+        if plan.replaced:
+            question = (
+                f"Move the node's files in {plan.directory} to {plan.lost_name}, and restore the backup?"
+            )
+            check_wanted(question, yes=self.yes)
+        made = apply_restore(plan, file, keys, passphrase, root, ignores_copy=self.ignores_copy)
+        lines = [f"restored {plan.directory} as it was on {_time_text(made)} UTC"]
+        if plan.replaced:
+            lines.append(_left_over_line(plan.lost_name))
+        if root is None:
+            next_step = f"  what comes next: pledger repair --dir {NodeCommands(self.directory).folder}"
+            output.show({"directory": str(self.directory), "made": made}, *lines, next_step)
+        else:
+            self._continue(RESTORED, root, passphrase, lines, is_whole=False)
+
+    def with_new_keys(self, root: RootKey, *more_lines: str) -> None:
+        """Give a node new keys and a new era."""
+        config = load_config(self.directory)
+        plan = plan_renewal(config, root, now())
+        if not self.ignores_copy:
+            check_only_copy(config)
+        question = (
+            f"Make new keys for {config.agency}? The old files in {self.directory} are moved to "
+            f"{plan.lost_name}."
+        )
+        check_wanted(question, yes=self.yes)
+        passphrase = node_passphrase(self.directory, self.passphrase_file, is_new=True)
+        is_whole = apply_renewal(plan, passphrase, now())
+        lines = [
+            f"{config.agency} has new keys",
+            _left_over_line(plan.lost_name),
+            f"  if the passphrase is new, write it into {config.directory}.passphrase",
+            "  the next backup replaces the copy of the old keys; older backups open only with that copy",
+            "  once the node runs, grant each member of staff the rights again (pledger staff grant); then "
+            "they open pledger office, which sends the contents again",
+            *more_lines,
+        ]
+        self._continue(KEYS_LOST, root, passphrase, lines, is_whole=is_whole)
+
+    def _continue(
+        self, decision: EraDecision, root: RootKey, passphrase: str, lines: Sequence[str], *, is_whole: bool
+    ) -> None:
+        config = load_config(self.directory)
+        origin = continue_log(
+            config, decision, root, passphrase, now, is_whole=is_whole, ignores_copy=self.ignores_copy
+        )
+        output.show(
+            {"directory": str(self.directory), "origin": str(origin)},
+            *lines,
+            f"  it goes on as {origin}: {NodeCommands(self.directory).start}",
+        )
 
 
 def _left_over_line(lost_name: str) -> str:
@@ -289,7 +322,7 @@ def copy(directory: Path, log_store: str, key_store: str) -> None:
         rows = copy_stores(config, log_store, key_store, step)
     output.show(
         {"rows": rows, "left": [str(config.log_database), str(config.keys_database)]},
-        f"copied {rows} rows and compared them; start the node again: pledger node run --dir {directory}",
+        f"copied {rows} rows and compared them; start the node again: {NodeCommands(directory).start}",
         f"  once it runs, destroy what is left in {old_databases}: erasures do not reach those copies",
     )
 

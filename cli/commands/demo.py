@@ -477,9 +477,7 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
         f"sport found the fork: district signed two different logs ({evidence} bytes of evidence). "
         "The log demo/district/1 is closed"
     )
-    opened = run.pledger("repair open --yes --dir district")
-    run.stop("district")
-    run.start_nodes("district")
+    opened = run.pledger("repair --yes --dir district")
     kept, moved, rejected = opened["kept"]["size"], opened["moved"], opened["rejected"]
     run.tell(f"{opened['origin']} opened: {kept} entries kept, {moved} moved, {rejected} rejected")
     # the other agencies adopt the new card, each by an entry in its own log

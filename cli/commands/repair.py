@@ -1,136 +1,459 @@
-"""``pledger repair``: lists and explains the forks that a node knows, and exports their evidence.
+"""``pledger repair``: opens a new era of the agency's log.
 
-A fork accuses a key, not a person: a cloned machine and a thief look the same. Evidence has less than 4 KiB
-and no personal data, and only the public keys of the ledger are needed for the check. So evidence can be sent
-by letter.
+The repair is the same for a fork, a lost or stolen key, a restored or rebuilt node, a wrong hour, and an
+invalid end of the log. ``pledger repair`` finds the cause and does all of it. If the root key may not come to
+the server, there are three steps, and the files that pass between the machines contain no secrets:
+- ``repair plan`` shows which entries would be kept, moved and rejected, and makes the new keys.
+- ``repair sign`` signs the opening on the machine with the root key, which needs no network.
+- ``repair open`` hands the signed opening to the node.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import click
 
 from cli.terminal import output
+from cli.terminal.agency_prompts import (
+    ask_root_key_file,
+    check_registrars,
+    node_passphrase,
+    passphrase_for,
+    registrar_option,
+    registrar_options,
+    unlock_agency_root,
+    unlock_root_key,
+    write_entry_file,
+)
 from cli.terminal.answer import Part, Table
-from cli.terminal.fork_verdict import explanation, fork_value
-from cli.terminal.options import FILE, command, directory_option, group
-from ledger.errors import MissingData
-from ledger.forks.evidence import accused_key, parse_evidence
-from ledger.origin import check_name, is_era
-from node.admin.forks import ForkReport, known_forks
-from pledger.base.files import PUBLIC_MODE, replace_file
+from cli.terminal.node_commands import NodeCommands
+from cli.terminal.options import (
+    EXISTING_FILE,
+    FILE,
+    HEX32,
+    as_folder_owner,
+    command,
+    command_with_subcommands,
+    directory_option,
+    ignore_copy_option,
+    now,
+    passphrase_option,
+    root_key_option,
+    root_passphrase_option,
+    yes_option,
+)
+from cli.terminal.prompts import check_wanted
+from ledger.days import hour_text
+from ledger.entry import Entry
+from ledger.governance.events import REASONS
+from ledger.rules import RULES
+from node.admin.cards import read_entry_file
+from node.admin.copies import check_only_copy
+from node.admin.diagnosis import (
+    KEY_STOLEN,
+    RESTORED,
+    EraOutcome,
+    completed,
+    fetch_own_log,
+    find_reason,
+    wait_for_era,
+)
+from node.admin.eras import (
+    FORK,
+    SECONDS_IN_HOUR,
+    EraDecision,
+    apply_era,
+    install_opening,
+    opening_parts,
+    plan_era,
+    planned_card,
+    preview_era,
+    sign_opening,
+)
+from node.admin.file_checks import CARD_SECRETS
+from node.admin.keys import ROTATED, check_root_key
+from node.directory.config import FILE_NAME, Config, load_config
+from node.directory.opening_file import ERA_FILE, card_of
+from node.reconcile import repair
+from node.service.folder import NODE_KEY_FILE, ROOT_KEY_FILE
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.errors import Usage
+from pledger.i18n import say, translated
 
-url_option = click.option("--url", help="Ask the node at this URL instead of reading files.")
+ENTRIES_SHOWN = 50
+"""Most entry ids in the table. ``--json`` shows all of them."""
+_REASON = {
+    "fork": "the log has two histories",
+    "key_lost": "the log key is lost",
+    "key_stolen": "somebody else has the log key",
+    "restored": "the node was restored from a backup, or rebuilt",
+    "wrong_hour": "the log ends with hours in the future",
+    "invalid_tail": "the log ends with a leaf that breaks a rule",
+    "root_changed": "the agency has another root key",
+}
+"""Reason for a new era to the sentence that explains it."""
+PLANS_MAX = 3
+"""Plans in a row. A running node may record after the first plan, but not while an opening waits."""
 
 
-@command("list", "pledger repair list", "pledger repair list --url http://127.0.0.1:8700")
-@url_option
+def decision_options(function: Any) -> Any:
+    """Add ``--reason``, ``--rotate`` and ``--revoke``, the options for a log's repair, to a command."""
+    for option in (
+        click.option(
+            "--reason",
+            "reason_code",
+            type=click.Choice(REASONS),
+            help="The reason, if the node cannot know it, as for a stolen key.",
+        ),
+        click.option(
+            "--rotate", multiple=True, type=click.Choice(ROTATED), help="Another key to replace as well."
+        ),
+        click.option("--revoke", multiple=True, type=HEX32, help="A staff key to revoke with the opening."),
+    ):
+        function = option(function)
+    return function
+
+
+@command_with_subcommands("repair", "pledger repair", "pledger repair --reason key_stolen")
+@decision_options
+@root_key_option
+@ignore_copy_option
 @directory_option
-def list_command(url: str | None, directory: Path) -> None:
-    """List the logs that have forked, as far as this node knows. Exit code 3: there are some."""
-    forks = known_forks(url, directory)
-    rows = [
-        (
-            fork.origin,
-            accused_key(fork.evidence) or "unexplained",
-            len(fork.evidence),
-            fork.unexplained,
-            len(fork.branches),
-            "" if fork.contested_from is None else fork.contested_from,
-        )
-        for fork in forks
-    ]
-    columns = ["log", "accused", "evidence", "unexplained", "branches", "contested from"]
+@passphrase_option
+@root_passphrase_option
+@yes_option
+@as_folder_owner
+def repair_command(
+    reason_code: str | None,
+    rotate: Sequence[str],
+    revoke: Sequence[bytes],
+    root_key_file: Path | None,
+    ignores_copy: bool,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+    yes: bool,
+) -> None:
+    """Repair the agency's log with a new era, if it needs one. A running node goes on without a restart.
+
+    The command finds the cause, shows what is kept, moved and rejected, and asks for the root key. With
+    --reason key_stolen it replaces all keys in node.key.
+    """
+    config = load_config(directory)
+    if not ignores_copy:
+        check_only_copy(config)
+    reason = reason_code or find_reason(config, int(now().timestamp()) // SECONDS_IN_HOUR)
+    if reason is None:
+        if rotate or revoke:
+            raise Usage("the log needs no new era: add --reason to open one for --rotate or --revoke")
+        output.show({"origin": None}, *_no_era_lines(NodeCommands(directory)))
+        return
+    stolen = sorted(CARD_SECRETS) if reason == KEY_STOLEN else []
+    decision = EraDecision(reason_code=reason, rotate=[*rotate, *stolen], revoke=revoke)
+    secrets = _SecretFiles(root_key=root_key_file, passphrase=passphrase_file, root=root_passphrase_file)
+    fetch_own_log(config, reason, node_passphrase(directory, passphrase_file))
+    _repair(config, completed(config, decision, now()), secrets, ignores_copy=ignores_copy, yes=yes)
+
+
+@command(
+    "plan",
+    "pledger repair plan --reason restored",
+    "pledger repair plan --reason key_stolen --rotate node --rotate witness -o era.draft",
+)
+@decision_options
+@click.option(
+    "-o", "target", type=FILE, help="The draft, for `pledger repair sign`; without it the plan is only shown."
+)
+@directory_option
+@passphrase_option
+def plan(
+    reason_code: str | None,
+    rotate: Sequence[str],
+    revoke: Sequence[bytes],
+    target: Path | None,
+    directory: Path,
+    passphrase_file: Path | None,
+) -> None:
+    """Show what a new era of the log would keep, move and reject, and why; draft its opening with -o.
+
+    With -o the new keys are made and kept in keys/node.key. Needs no root key, and works while the node runs.
+    """
+    decision = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
+    config = load_config(directory)
+    if target is None:
+        next_era = preview_era(config, decision, now())
+    else:
+        planned = plan_era(config, decision, now())
+        draft = apply_era(planned, passphrase_for(planned.rotation, config.directory, passphrase_file))
+        replace_file(target, draft, mode=PUBLIC_MODE)
+        next_era = planned.era
+    registrars = [key.hex() for key in planned_card(next_era).registrar_keys]
     output.show(
-        {"forks": [fork.value for fork in forks]},
-        *([Table(columns=columns, rows=rows)] if rows else ["no fork is known here"]),
-        *(f"  next: pledger repair show {fork.origin.agency}:{fork.origin.era}" for fork in forks),
+        next_era.value | {"draft": None if target is None else str(target), "registrars": registrars},
+        *_describe_plan(next_era),
+        *_plan_tables(next_era),
+        *(_next_steps(directory, target, next_era)),
     )
-    if forks:
+
+
+@command("sign", "pledger repair sign era.draft --root-key /media/stick/root.key -o era.entry")
+@click.argument("draft", type=EXISTING_FILE)
+@root_key_option
+@click.option("-o", "target", required=True, type=FILE, help="The signed opening.")
+@registrar_option
+@directory_option
+@root_passphrase_option
+def sign(
+    draft: Path,
+    root_key_file: Path | None,
+    target: Path,
+    registrars: Sequence[bytes],
+    directory: Path,
+    root_passphrase_file: Path | None,
+) -> None:
+    """Sign a drafted opening with the root key. Needs only the draft and the key file."""
+    raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
+    entry = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
+    check_registrars(card_of(entry), registrars)
+    write_entry_file(target, entry)
+    output.show(
+        {"entry": str(target), **_opening_value(entry)},
+        *_describe_opening(entry),
+        f"signed in ledger {entry.header.ledger_id.hex()}: {target}",
+        f"  next, on the node's machine: pledger repair open {target} --dir (the agency's directory)",
+    )
+
+
+@command(
+    "open",
+    "pledger repair open era.entry",
+    "pledger repair open --reason key_lost --root-key /media/stick/root.key",
+)
+@click.argument("entry_file", type=EXISTING_FILE, required=False, metavar="[FILE]")
+@decision_options
+@click.option(
+    "--root-key", "key_file", type=EXISTING_FILE, help="Without FILE: the root key, if not in --dir."
+)
+@ignore_copy_option
+@directory_option
+@passphrase_option
+@root_passphrase_option
+@yes_option
+def open_command(
+    entry_file: Path | None,
+    reason_code: str | None,
+    rotate: Sequence[str],
+    revoke: Sequence[bytes],
+    key_file: Path | None,
+    ignores_copy: bool,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+    yes: bool,
+) -> None:
+    """Open a new era: give the node FILE, the opening that the root key signed.
+
+    Without FILE the command plans and signs the era itself, for a known fork or with --reason.
+    """
+    config = load_config(directory)
+    if entry_file is None:
+        if not ignores_copy:
+            check_only_copy(config)
+        decision = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
+        secrets = _SecretFiles(root_key=key_file, passphrase=passphrase_file, root=root_passphrase_file)
+        _repair(config, decision, secrets, ignores_copy=ignores_copy, yes=yes)
+        return
+    if reason_code or rotate or revoke or key_file:
+        raise Usage(
+            "FILE is signed already: --reason, --rotate, --revoke and --root-key cannot be used with it"
+        )
+    entry = read_entry_file(entry_file)
+    shown = _describe_opening(entry)
+    install_opening(config, entry, ignores_copy=ignores_copy)
+    _show_outcome(config, entry, wait_for_era(config, entry), shown)
+
+
+for step in (plan, sign, open_command):
+    repair_command.add_command(step)
+COMMANDS = [repair_command]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _SecretFiles:
+    """The files that options name: the root key, and the passphrases of the node's keys and the root key."""
+
+    root_key: Path | None
+    passphrase: Path | None
+    root: Path | None
+
+
+def _repair(
+    config: Config, decision: EraDecision, secrets: _SecretFiles, *, ignores_copy: bool, yes: bool
+) -> None:
+    """Show the plan and ask; then make new keys, sign and install the opening, and wait for the node."""
+    preview = _describe_plan(preview_era(config, decision, now()))
+    if not yes:
+        output.remark_parts(*preview)
+    stored = config.directory / ROOT_KEY_FILE
+    key_file = secrets.root_key or (stored if stored.is_file() else ask_root_key_file())
+    if key_file is None:
+        raise Usage(
+            "a new era needs the root key: add --root-key FILE. If it may not come to this machine, begin "
+            "with: pledger repair plan --dir {dir}{reason} -o era.draft",
+            NodeCommands(config.directory).folder,
+            f" --reason {decision.reason_code}" if decision.reason_code else "",
+        )
+    check_wanted(f"Open a new era of {config.agency}'s log? It cannot be taken back.", yes=yes)
+    root = unlock_root_key(key_file, secrets.root)
+    check_root_key(config, root)
+    for _ in range(PLANS_MAX):
+        planned = plan_era(config, decision, now())
+        passphrase = passphrase_for(planned.rotation, config.directory, secrets.passphrase)
+        entry = sign_opening(apply_era(planned, passphrase), root)
+        install_opening(config, entry, ignores_copy=ignores_copy)
+        if (outcome := wait_for_era(config, entry)).state != "refused":
+            break
+    shown = _describe_plan(planned.era)
+    _show_outcome(config, entry, outcome, shown if yes or shown != preview else [])
+
+
+def _show_outcome(config: Config, entry: Entry, outcome: EraOutcome, shown: Sequence[Part]) -> None:
+    """Say what became of an installed opening, and what comes next. Exit code 3: it is not applied."""
+    value, commands = _opening_value(entry), NodeCommands(config.directory)
+    lines = {
+        "open": say("The node has opened {origin}, and goes on in it.", value["origin"]),
+        "signed": say("The repair is signed. To apply it, start the node: {command}", commands.start),
+    }
+    not_open = say(
+        "The repair is signed, but the node has not applied it: {reason}. Next: pledger node doctor "
+        "--dir {dir}",
+        translated(outcome.reason),
+        commands.folder,
+    )
+    output.show(
+        value | {"opening": str(config.directory / ERA_FILE), "is_open": outcome.state == "open"},
+        *shown,
+        lines.get(outcome.state, not_open),
+        *_after_repair_lines(config, value["reason_code"]),
+    )
+    if outcome.state not in lines:
         output.finish(output.INCOMPLETE)
 
 
-@command("show", "pledger repair show district:1")
-@click.argument("log", metavar="AGENCY[:ERA]")
-@url_option
-@directory_option
-def show(log: str, url: str | None, directory: Path) -> None:
-    """Describe one fork: which key, where the branches part, which entries are contested, what to do."""
-    fork = _find_fork(log, known_forks(url, directory))
-    output.show(fork.value, *_describe_fork(fork))
-
-
-@command("export", "pledger repair export district:1 -o district.fork")
-@click.argument("log", metavar="AGENCY[:ERA]")
-@click.option("-o", "target", required=True, type=FILE, help="The evidence: one file under 4 KiB.")
-@url_option
-@directory_option
-def export(log: str, target: Path, url: str | None, directory: Path) -> None:
-    """Write the evidence of one fork into a file that anybody can check without a network."""
-    fork = _find_fork(log, known_forks(url, directory))
-    if not fork.evidence:
-        raise MissingData(
-            "{origin}: a checkpoint without its leaves proves nothing: there is no evidence yet", fork.origin
+def _after_repair_lines(config: Config, reason_code: str) -> Iterator[str]:
+    if reason_code in (FORK, RESTORED):
+        yield say("Ask each clerk to open pledger office, or to type: pledger outbox send")
+    if reason_code == KEY_STOLEN:
+        yield say(
+            "The thief can still sign awards for wallets. stolen_keys in {path} voids those, and all genuine "
+            "awards of the old key too.",
+            config.directory / FILE_NAME,
         )
-    raw = fork.evidence[0]
-    replace_file(target, raw, mode=PUBLIC_MODE)
-    output.show(
-        {"evidence": str(target), "bytes": len(raw), **fork_value(parse_evidence(raw))},
-        f"wrote {target} ({len(raw)} bytes): {explanation(parse_evidence(raw))}",
-        f"  check it anywhere: pledger verify {target} --keys dossier.zip --ledger (the ledger id)",
-    )
 
 
-COMMANDS = [
-    group(
-        "repair",
-        "Look at the forks of any log, and repair your own log with a new era.",
-        list_command,
-        show,
-        export,
-    )
-]
-
-
-def _find_fork(log: str, known: Sequence[ForkReport]) -> ForkReport:
-    """Return the fork that AGENCY[:ERA] names. Without an era, return the newest fork."""
-    agency, _, era = log.partition(":")
-    check_name(agency, "agency")
-    if era and not is_era(era):
-        raise Usage("{log}: give AGENCY or AGENCY:ERA", repr(log))
-    fitting = [fork for fork in known if fork.origin.agency == agency and era in ("", str(fork.origin.era))]
-    if not fitting:
-        raise Usage("no fork of {log} is known here: `pledger repair list` shows the known forks", log)
-    return max(fitting, key=lambda fork: fork.origin.era)
-
-
-def _describe_fork(report: ForkReport) -> Iterator[Part]:
-    """Yield lines and a table that explain a forked log to operators: evidence, branches, and next steps."""
-    for fork in map(parse_evidence, report.evidence[:1]):
-        yield f"{report.origin} has forked: {explanation(fork)}"
-        yield "  it accuses a key, not a person: a cloned or restored machine and a thief look the same"
-    if not report.evidence:
-        yield (
-            f"{report.origin}: {report.unexplained} checkpoints whose entries nobody shows; "
-            "no fork is proven yet"
-        )
-    if report.contested_from is not None:
-        yield f"  contested: every entry from index {report.contested_from} on; earlier entries are not"
-    fields = ("size", "parts_at", "certified_size", "status")
-    rows = [
-        [branch["name"][:16] or "main", *(branch.get(name, "") for name in fields)]
-        for branch in report.branches
+def _no_era_lines(commands: NodeCommands) -> list[str]:
+    return [
+        say("No new era is needed: the log has not forked, and this node has all of it that is known."),
+        say("If something else is wrong: pledger node doctor --dir {dir}", commands.folder),
+        say("For a cause that the node cannot see, such as a stolen key or a wrong hour, add --reason."),
     ]
-    yield Table(columns=["branch", "entries", "parts at", "certified", "is"], rows=rows)
-    if not report.is_open:
-        yield "  repaired: a later era continues the log; the rest of this era is closed or late"
-        return
-    if report.newest == report.origin:
-        yield f"  what to do: {report.origin.agency} opens a new era on its node: pledger repair plan"
-    else:
-        yield f"  {report.newest} is open, and repairs the fork when enough agencies have cosigned it"
-        yield f"  if that takes long, {report.origin.agency} looks for the reason: pledger node doctor"
-    yield "  no other log is affected; no entry is lost: both branches are kept and served"
+
+
+def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
+    """Describe a planned repair in words: its reason, and which entries are kept, moved and rejected."""
+    value = next_era.value
+    kept, moved, certified = value["kept"], value["moved"], value["certified"]
+    return [
+        f"{next_era.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
+        f"  kept: the first {kept['size']} entries of era {kept['era']}"
+        + (f"; of era {certified['era']}, {certified['size']} are certified" if certified else ""),
+        f"  moved: {_count_text(len(moved))} that the kept part lacks; same entries, same signatures",
+        *_describe_rejected(value["rejected"]),
+        *(
+            f"  the staff key {key[:16]}… would be valid again: add --revoke {key}"
+            for key in value["lost_revokes"]
+        ),
+    ]
+
+
+def _plan_tables(next_era: repair.PlannedEra) -> Iterator[Part]:
+    """Yield the details of a planned repair: where the branches part, and the moved and rejected entries."""
+    value, columns = next_era.value, ("size", "parts_at", "certified_size", "status")
+    branches = [
+        [branch["era"], branch["name"][:16] or "main", *(branch[name] for name in columns)]
+        for branch in value["branches"]
+    ]
+    if len(branches) > 1:
+        headers = ["era", "branch", "entries", "parts at", "certified", "is"]
+        yield Table(columns=headers, rows=branches, title="branches")
+    entries = [[entry_id[:16], "moved", ""] for entry_id in value["moved"]]
+    entries += [[entry["entry_id"][:16], "rejected", entry["rule"]] for entry in value["rejected"]]
+    if entries:
+        yield Table(columns=["entry", "would be", "rule"], rows=entries[:ENTRIES_SHOWN])
+    if len(entries) > ENTRIES_SHOWN:
+        yield f"and {len(entries) - ENTRIES_SHOWN} more entries (--json lists them)"
+
+
+def _opening_value(entry: Entry) -> dict[str, Any]:
+    """Summarise the first entry of a repaired log as JSON: reason, and kept, moved and rejected entries."""
+    card, reconcile = opening_parts(entry)
+    return {
+        "entry_id": entry.header.entry_id.hex(),
+        "origin": card.origin,
+        "card": card.number,
+        "reason_code": reconcile.reason_code,
+        "kept": repair.head_value(reconcile.kept),
+        "closes": [repair.head_value(head) for head in reconcile.closes],
+        "moved": reconcile.moved[0],
+        "rejected": reconcile.rejected[0],
+    }
+
+
+def _describe_opening(entry: Entry) -> list[Part]:
+    """Describe the first entry of a repaired log in words: reason, and kept, moved and rejected entries."""
+    value = _opening_value(entry)
+    kept = value["kept"]
+    return [
+        f"{value['origin']}, card {value['card']}: {_REASON[value['reason_code']]}",
+        f"  kept: the first {kept['size']} entries of era {kept['era']}, root {kept['root'][:16]}…",
+        f"  closed: {len(value['closes'])} other ends of the log; moved from them: {value['moved']} "
+        f"entries, rejected: {value['rejected']}",
+    ]
+
+
+def _describe_rejected(entries: Sequence[Mapping[str, str]]) -> Iterator[str]:
+    """Yield a line for each broken rule, with the number of entries that the repair rejects for this rule."""
+    if not entries:
+        yield "  rejected: nothing"
+    for rule, count in sorted(Counter(entry["rule"] for entry in entries).items()):
+        yield say(
+            "  rejected: {entries}, because {reason} ({rule})",
+            _count_text(count),
+            translated(RULES[rule].text),
+            rule,
+        )
+
+
+def _count_text(number: int) -> str:
+    """Return "1 entry" or "N entries"."""
+    return f"{number} {'entry' if number == 1 else 'entries'}"
+
+
+def _next_steps(directory: Path, target: Path | None, next_era: repair.PlannedEra) -> list[str]:
+    """Return the lines that say which command to type after ``repair plan``."""
+    if target is None:
+        return [
+            "Nothing was changed. Next, one of:",
+            f"  pledger repair plan --dir {directory} -o era.draft     (the root key is on another machine)",
+            f"  pledger repair --dir {directory}                       (the root key is here)",
+        ]
+    return [
+        f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
+        f"  next, where the root key is kept: pledger repair sign {target} --root-key root.key -o era.entry "
+        f"{registrar_options(planned_card(next_era))}",
+    ]

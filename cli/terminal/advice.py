@@ -26,6 +26,7 @@ from pledger.errors import (
     ListRefused,
     LostDatabase,
     NoWorkspace,
+    OtherCopy,
     OtherWorkspace,
     Rewritten,
     RowsLeftOut,
@@ -208,6 +209,12 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         page_text=_NOT_CONNECTED,
     ),
     Undone: Advice(page_text=_NOT_CONNECTED),
+    OtherCopy: Advice(
+        terminal=Sentence(
+            "only if a thief runs that copy: the holder of the root key adds --ignore-other-copy to the "
+            "repair or the restore"
+        )
+    ),
     OtherWorkspace: Advice(
         terminal=Sentence(
             "to keep this workspace, open pledger office there, save a file for your other computer "

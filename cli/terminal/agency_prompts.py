@@ -53,6 +53,12 @@ def unlock_agency_root(
     return unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
 
 
+def ask_root_key_file() -> Path | None:
+    """Return the root key's file that a person names; None without a terminal, or without an answer."""
+    typed = output.ask_line(say("File of the agency's root key, on its USB drive (or nothing)"))
+    return Path(typed).expanduser() if typed else None
+
+
 def write_entry_file(target: Path, entry: Entry) -> None:
     """Write an entry that the root key signed, for its way to the node. The file holds no secret."""
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)

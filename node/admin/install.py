@@ -6,6 +6,7 @@ root folder, which is ``/`` on a real server.
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sysconfig
 from collections.abc import Callable, Iterator
@@ -17,9 +18,11 @@ from urllib.parse import urlsplit
 
 from ledger.errors import StoreError
 from ledger.origin import check_name
+from node.admin.backup import backups_in
 from node.directory.config import is_url
 from node.directory.stored_passphrase import stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE
+from node.service.notes import BackupNote
 from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, copy_file, create_file, disk_errors, make_folder, replace_file
 from pledger.base.keyfile import check_new_passphrase, read_key_file
@@ -103,6 +106,24 @@ class ServerPlan:
     def passphrase_file(self) -> Path:
         """The file with the node's passphrase. Only root can read it; systemd passes a copy to the node."""
         return stored_passphrase_path(self.directory)
+
+
+def installed_as(directory: Path) -> ServerPlan | None:
+    """Return the places of the service that runs the node in a folder; None if none is installed for it."""
+    folder = directory.resolve()
+    if not folder.parent.match(HOME):
+        return None
+    server = ServerPlan(root=folder.parents[len(Path(HOME).parts)], agency=folder.name)
+    return server if (server.root / UNITS / "pledger@.service").is_file() else None
+
+
+def newest_service_backup(directory: Path) -> BackupNote | None:
+    """Return the newest backup in the folder that the service of a node uses; None if there is none."""
+    if (server := installed_as(directory)) is None:
+        return None
+    place, keys = (server.root / parent / server.agency for parent in (BACKUPS, KEY_COPIES))
+    newest = backups_in(place, server.agency)[-1:] if os.access(place, os.R_OK) else []
+    return BackupNote(file=str(newest[0]), keys=str(keys)) if newest else None
 
 
 def web_configuration(web_server: str, url: str, listen: str) -> str:

@@ -9,6 +9,7 @@ import contextlib
 import re
 import subprocess
 from collections.abc import Sequence
+from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
 
@@ -37,13 +38,16 @@ def notify(
     command = [] if last is None else last.command
     with contextlib.suppress(LedgerError):
         command = list(load_config(directory).notify)
-    new = NotifiedNote(
-        command=command, findings=sorted({*map(_identity, findings), *map(_digest, reminders)})
-    )
+    news = {_identity(finding) for finding in findings if finding.state != "notify"}
+    new = NotifiedNote(command=command, findings=sorted({*news, *map(_digest, reminders)}))
     if new == last or (last is None and not command):
         return False
-    if command:
-        _run(command, text, directory)
+    try:
+        if command:
+            _run(command, text, directory)
+    except StoreError as error:  # noted for the doctor, because nobody reads the timer's output
+        write_note(directory / NOTIFIED_FILE, replace(new, problem=str(error)))
+        raise
     write_note(directory / NOTIFIED_FILE, new)
     return bool(command)
 

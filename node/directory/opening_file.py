@@ -15,6 +15,8 @@ OPENING_FILE = "opening.entry"
 ERA_FILE = "era.entry"
 """File where the operator puts the opening of a later era. The file stays there, and is ignored once the era
 is open."""
+OVERRIDE_FILE = "era.override"
+"""File with the id of an opening that the node applies even while another copy of the node answers."""
 
 
 def load_opening(directory: Path) -> Entry:
@@ -52,13 +54,22 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     return entry if named.era > origin.era else None
 
 
-def save_era_opening(directory: Path, entry: Entry) -> None:
+def save_era_opening(directory: Path, entry: Entry, *, ignores_copy: bool = False) -> None:
     """Write the signed entry that repairs the log into the agency's directory, where the node finds it.
 
     On return the file is safe on disk.
     """
     card_of(entry)
+    if ignores_copy:
+        replace_file(directory / OVERRIDE_FILE, entry.header.entry_id.hex().encode())
     replace_file(directory / ERA_FILE, format_entry_file(entry))
+
+
+def is_copy_ignored(directory: Path, opening: Entry) -> bool:
+    """Return whether the holder of the root key wants this era opened although another copy answers."""
+    path, wanted = directory / OVERRIDE_FILE, opening.header.entry_id.hex().encode()
+    with disk_errors(path):
+        return path.is_file() and read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX) == wanted
 
 
 def card_of(opening: Entry) -> Card:

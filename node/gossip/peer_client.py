@@ -59,7 +59,7 @@ class PeerClient:
         try:
             for url in self._peers.addresses(agency):
                 try:
-                    return await drive(
+                    result = await drive(
                         lambda url, request: self._env.exchange(url, self._signed(agency, request)),
                         url,
                         procedure(),
@@ -68,6 +68,11 @@ class PeerClient:
                     failed.append(error)
                     if isinstance(error, OtherAnswer):
                         others[url] = error
+                else:
+                    self._peers.note_answer(agency)
+                    return result
+            if failed:  # an agency without an address exchanges folders
+                self._peers.note_silence(agency, failed, self._env.now_ms())
             others = {url: answer for url, answer in others.items() if not answer.is_node_down}
             raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
         finally:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from ledger.errors import LedgerError
 from node.directory.config import Config, is_url
@@ -11,6 +12,17 @@ from node.directory.rosters import Rosters
 from node.own_log.own_log import OwnLog
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
+from pledger.protocol.messages import Unreachable, WrongCertificate
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Outage:
+    """The first and the last of the requests in a row that an agency's node has not answered."""
+
+    since_ms: int
+    last_ms: int
+    is_certificate: bool
+    """Whether the last request ended at an invalid certificate."""
 
 
 class Peers:
@@ -28,6 +40,8 @@ class Peers:
         """For each agency, the addresses where something else than its node answered last."""
         self.peer_errors: Mapping[str, str] = {}
         """For each agency that did not say what it holds of this log: the last error."""
+        self.outages: Mapping[str, Outage] = {}
+        """The agencies that have answered at none of their addresses when they were last asked."""
 
     def note_start(self, now_ms: int) -> None:
         """Note the time at which this node begins to ask the others."""
@@ -36,6 +50,21 @@ class Peers:
     def note_error(self, agency: str, error: LedgerError) -> None:
         """Store why an agency failed to report its copy of this log."""
         self.peer_errors = {**self.peer_errors, agency: str(error)}
+
+    def note_answer(self, agency: str) -> None:
+        """End the outage of an agency, because its node has answered."""
+        if agency in self.outages:
+            self.outages = {name: outage for name, outage in self.outages.items() if name != agency}
+
+    def note_silence(self, agency: str, errors: Sequence[Unreachable], now_ms: int) -> None:
+        """Begin or continue the outage of an agency. ``errors`` are those of its addresses."""
+        before = self.outages.get(agency)
+        outage = Outage(
+            since_ms=before.since_ms if before else now_ms,
+            last_ms=now_ms,
+            is_certificate=any(isinstance(error, WrongCertificate) for error in errors),
+        )
+        self.outages = {**self.outages, agency: outage}
 
     def note_wrong_servers(self, agency: str, others: Mapping[str, str]) -> None:
         """Store which addresses of an agency were answered by a different server, and log changes."""

@@ -100,7 +100,7 @@ class StartupCheck:
         If the database was moved, ask only when no other process answers as this node.
         """
         is_moved = self._own.gate.reason(Cause.PLACE_UNCONFIRMED) is not None
-        duplicate_at = await self._find_duplicate_node() if is_moved else None
+        duplicate_at = await self.find_duplicate_node() if is_moved else None
         self._own.gate.set_duplicate(duplicate_at)
         if duplicate_at is not None:
             return
@@ -119,11 +119,12 @@ class StartupCheck:
         if is_moved:  # all may have answered a poll before
             await self._env.run_in_db_thread(self._own.confirm_place)
 
-    async def _find_duplicate_node(self) -> str | None:
+    async def find_duplicate_node(self) -> str | None:
         """Return the address at which another process answers as this node, or None."""
         for url in self._peers.own_addresses:
-            with contextlib.suppress(LedgerError):
-                status = await drive(self._env.exchange, url, fetch_json("/v1/status"))
+            with contextlib.suppress(LedgerError, TimeoutError):  # behind NAT the own address is silent
+                async with asyncio.timeout(RESUME_MAX_S):
+                    status = await drive(self._env.exchange, url, fetch_json("/v1/status"))
                 if is_copy(status, self._config.agency, self._process):
                     return url
         return None

@@ -23,8 +23,14 @@ class Keyring:
 
     def __init__(self, secrets: Mapping[str, bytes]) -> None:
         """Index ``secrets``, the named secrets of a key file, by use and public key."""
-        self._seeds = {(use_of(name), public_key_of(name, seed)): seed for name, seed in secrets.items()}
+        self._seeds: dict[tuple[str, bytes], bytes] = {}
         self._first = secrets
+        self.add(secrets)
+
+    def add(self, secrets: Mapping[str, bytes]) -> None:
+        """Take the secrets of the key file again, after a command has added the keys of a new era."""
+        added = {(use_of(name), public_key_of(name, seed)): seed for name, seed in secrets.items()}
+        self._seeds = self._seeds | added  # replaced, because two threads read it
 
     def holds(self, use: str, public_key: bytes) -> bool:
         """Return whether the node has the secret of a public key."""

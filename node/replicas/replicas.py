@@ -10,7 +10,7 @@ from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.governance.roster import Roster
 from ledger.log.state import ChainState
-from ledger.origin import Origin, witness_key_name
+from ledger.origin import Origin, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
@@ -96,6 +96,13 @@ class Replicas:
     def logs(self) -> list[Origin]:
         """Return the names (agency and era) of all stored logs, the own log first."""
         return [self._own.origin, *(replica.origin for replica in self.index.all())]
+
+    def open_forks(self) -> dict[Origin, bytes]:
+        """Return a piece of evidence for each agency's newest era that has forked."""
+        evidence = self.forks.evidence
+        states = ((origin, self.state_of(origin.agency)) for origin in map(parse_origin, evidence.origins()))
+        newest = sorted((origin for origin, state in states if state and state.origin == origin), key=str)
+        return {origin: pieces[0] for origin in newest if (pieces := evidence.pieces(str(origin)))}
 
     def states(self) -> dict[str, ChainState]:
         """Return each stored log's current state (size, root, who may write) by name, the own log first."""

@@ -66,6 +66,8 @@ class NotifiedNote:
 
     command: list[str]
     findings: list[str]
+    problem: str = ""
+    """Why the last call of the program failed; empty if it did not."""
 
 
 Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote)

@@ -23,6 +23,8 @@ from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
 from ledger.sentence import Sentence
 from node import web
+from node.service.failing_agencies import QuorumState
+from node.service.health import margin_text
 from node.service.node import Node
 from node.store.log_state import BranchPrefix
 from pledger.i18n import Language, in_language
@@ -83,7 +85,7 @@ class StatusPage:
         self._node = node
         self._month_starts: dict[tuple[Origin, str, int], int] = {}
 
-    def draw(self, hour: int, language: Language) -> bytes:
+    def draw(self, hour: int, quorum: QuorumState, language: Language) -> bytes:
         """Return the HTML. ``hour`` is the hour of this node's clock, since 1970."""
         node, roster = self._node, self._node.rosters[-1]
         first_days = _first_days(day_of(hour // 24)) if len(roster.agencies) <= CHART_AGENCIES_MAX else []
@@ -97,6 +99,8 @@ class StatusPage:
             hour=hour,
             own=node.own.origin.agency,
             quorum=roster.quorum,
+            failing=[in_language(found.text, language) for found in quorum.failing],
+            margin=in_language(margin_text(quorum.may_fail), language),
             titles={agency: title for version in node.rosters for agency, title in version.titles.items()},
             rows={agency: state and self._row(state.origin, first_days) for agency, state in states.items()},
             has_grid=len(roster.agencies) <= GRID_AGENCIES_MAX,

@@ -117,6 +117,17 @@ def held(stream: BinaryIO) -> Iterator[bool]:
             msvcrt.locking(stream.fileno(), msvcrt.LK_UNLCK, 1)
 
 
+@contextlib.contextmanager
+def shared(stream: BinaryIO) -> Iterator[None]:
+    """Keep `held` out of a file until the block ends, together with any other such blocks. Not on Windows."""
+    assert sys.platform != "win32"
+    fcntl.flock(stream, fcntl.LOCK_SH)
+    try:
+        yield
+    finally:
+        fcntl.flock(stream, fcntl.LOCK_UN)  # a forked worker may still have the file open
+
+
 def move(source: Path, target: Path) -> None:
     """Rename a file or folder. If a file with the new name exists, it is replaced."""
     _retry_while_locked(lambda: os.replace(source, target))

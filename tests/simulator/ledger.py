@@ -55,6 +55,8 @@ class Participants:
     """By agency, the era with which it was mended."""
     hiding: set[str] = field(default_factory=set)
     """Machines that keep a branch to themselves."""
+    unreachable: set[str] = field(default_factory=set)
+    """Machines that send requests, and get none."""
     restored: set[str] = field(default_factory=set)
     """Machines whose disk was put back to an older state."""
     forced: set[str] = field(default_factory=set)

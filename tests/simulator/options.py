@@ -28,6 +28,7 @@ FAULTS = {
     "thefts": 0.15,
     "changes": 0.12,
     "files": 0.12,
+    "unreachable": 0.4,
 }
 """The classes of fault, each with the share of seeds that have it.
 

@@ -50,7 +50,7 @@ NAMES = [
     for name in ("Тихон", "Елисей", "Иван", "Фёдор", "Захар", "Пётр", "Матвей")
 ]
 NAMED_AS = {
-    Remedy.COPY: {"file"},
+    Remedy.COPY: {"file", "settings"},
     Remedy.BACKUP: {"damaged", "restored", "keys"},
     Remedy.STICK: {"root_key"},
     Remedy.NOT_NEEDED: {"spare"},
@@ -64,7 +64,7 @@ FLIPPED_IN = {
     "data/log.signed": b'"size": ',
 }
 """Where a bit flips in files that people can edit or that name paths; elsewhere it is the middle."""
-TYPED = re.compile(r"(?:Then|backup|file|them): ((?:install|rm|pledger node restore) .*?)\. [A-Z]")
+TYPED = re.compile(r": ((?:install|rm|pledger node restore) .*?)(?: && |$)")
 """The first command in the doctor's advice."""
 
 
@@ -113,9 +113,9 @@ class Drill:
             self.back_up()
 
     def findings(self) -> list[dict[str, Any]]:
-        """Return what the doctor finds, except that the node does not run."""
+        """Return what the doctor finds, except that the node does not run and the test has one disk."""
         found = ask("node", "doctor", "--dir", self.agency.directory, code=None)["findings"]
-        return [finding for finding in found if finding["state"] != "start"]
+        return [finding for finding in found if finding["state"] not in ("start", "backup_place")]
 
     def harm(self, name: str, harm: str) -> None:
         path = self.files()[name]
@@ -136,9 +136,9 @@ class Drill:
             return
         typed = TYPED.search(finding["do"])
         assert typed is not None, finding
-        program, *words = shlex.split(typed[1].replace("ROOT_KEY", str(self.base / "stick.key")))
+        program, *words = shlex.split(typed[1])
         if program == "pledger":
-            say(*words, "--yes")
+            say(*words, "--root-key", self.base / "stick.key", "--yes")
         else:
             subprocess.run([program, *words], check=True)
 

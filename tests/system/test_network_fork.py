@@ -169,11 +169,11 @@ def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(
 
 
 def mend(ledger: RunningNetwork, tmp_path: Path) -> None:
-    """Repair the log as the doctor says: plan, sign without a network, open, and start again."""
+    """Repair the log in the three steps for a root key that stays offline. The node runs all the time."""
     own = ledger.agencies[OWNER]
     here = ledger.network.within(OWNER)
     seen = pledger("node", "doctor", "--dir", own.directory, within=here, code=3)
-    assert f"pledger repair plan --dir {own.directory} -o era.draft" in seen.replace("\n", " "), seen
+    assert f"pledger repair --dir {own.directory}" in seen, seen
     offline = tmp_path / "offline"
     offline.mkdir()
     write_secret(offline / "root.key", f"{OWNER} root", "root")
@@ -182,8 +182,6 @@ def mend(ledger: RunningNetwork, tmp_path: Path) -> None:
     signing = ("repair", "sign", draft, "--root-key", offline / "root.key", "-o", entry, *registrar(OWNER))
     pledger(*signing, within=("unshare", "--net"))
     pledger("repair", "open", entry, "--dir", own.directory, within=here)
-    ledger.running[OWNER].stop()
-    ledger.start(OWNER)
     assert ledger.running[OWNER].status()["era"] == 2
 
 

@@ -15,7 +15,10 @@ from cli.terminal import output
 from pledger.i18n import current
 from tests.support.advised_options import all_commands
 
-GROUPS = [path for path, found in all_commands().items() if path and isinstance(found, click.Group)]
+GROUPS = [
+    path for path, found in all_commands().items() if isinstance(found, click.Group) and not found.epilog
+]
+"""The groups that do nothing by themselves."""
 COMMANDS = [path for path, found in all_commands().items() if not isinstance(found, click.Group)]
 
 
@@ -63,6 +66,12 @@ def test_a_common_option_works_before_and_after_each_command(
 def test_two_different_workspaces_are_refused(path: str, received: list[dict[str, Any]]) -> None:
     assert typed("--home", "one", path, "--home", "other").exit_code == output.USAGE and not received
     assert typed("--home", "one", path, "--home", "one").exit_code == output.DONE
+
+
+@pytest.mark.parametrize("path", ["repair list"])
+def test_a_command_with_subcommands_ignores_no_option(path: str, received: list[dict[str, Any]]) -> None:
+    for words in (("repair", "--dir", "other", "list"), ("--home", "other", "repair")):
+        assert "repair --help" in typed(*words).stderr and not received
 
 
 @pytest.mark.parametrize("path", GROUPS)

@@ -1,0 +1,105 @@
+"""Finds out why an agency's log needs a new era, if it needs one, and waits until the node has opened it."""
+
+from __future__ import annotations
+
+import datetime
+import time
+from dataclasses import dataclass, replace
+from typing import Literal
+
+from ledger.entry import Entry
+from ledger.sentence import Sentence, restore_sentence
+from node.admin.copies import own_status
+from node.admin.eras import FORK, EraDecision, opening_parts, preview_era
+from node.admin.file_checks import CARD_SECRETS, file_findings, lacking_keys
+from node.admin.keys import ROTATED
+from node.admin.recovery import fetch_back, is_behind_others
+from node.directory.config import Config
+from node.directory.opening_file import card_of, load_era_opening
+from node.directory.running import running_process
+from node.service.agency_files import AgencyFiles
+from node.store import lease
+from node.store.connect import is_begun
+from pledger.errors import Usage
+
+RESTORED, KEY_STOLEN = "restored", "key_stolen"
+OPENING_S = 60.0
+"""Seconds to wait for a running node to open an era. It looks each second, and has to unlock the new keys."""
+PAUSE_S = 0.2
+
+
+def find_reason(config: Config, hour: int) -> str | None:
+    """Return the reason code for the era that the log needs, or None. Changes nothing.
+
+    ``hour`` is the hour of this clock, since 1970. A stolen key leaves no trace, and only a person can tell a
+    wrong hour in the log from a wrong clock: these reasons are never found. Raises `MissingData` if only the
+    other agencies could tell, and too few of them answer.
+    """
+    if not is_begun(config.log_database):
+        states = {finding.state for finding in file_findings(config, hour, None)}
+        return RESTORED if RESTORED in states else None
+    with AgencyFiles(config) as files:
+        origin, rosters = files.origin, files.rosters
+        if config.agency not in rosters[-1].agencies:
+            raise Usage("{agency} has left the ledger, so its log gets no new era", config.agency)
+        ends = [
+            roster.final_heads[config.agency] for roster in rosters if config.agency in roster.final_heads
+        ]
+        if ends and origin.era < ends[-1].next_era:
+            return "root_changed"
+        if files.history.forks.is_forked(origin):
+            return FORK
+        if lease.stored_stop_reason(files.log, origin.era) or files.history.forks.reason_to_stop(origin):
+            return RESTORED
+        waiting = load_era_opening(config.directory, origin)
+    if waiting is not None:
+        return opening_parts(waiting)[1].reason_code
+    if RESTORED in {finding.state for finding in file_findings(config, hour, None)}:
+        return RESTORED
+    if lacking := lacking_keys(config):
+        if set(lacking) == CARD_SECRETS:
+            raise Usage(
+                "keys/node.key is another node's file, and a new era cannot mend that: ask the doctor"
+            )
+        return "key_lost"
+    status = own_status(config)
+    if status is not None and (status["is_sequencing"] or status["cause"] == RESTORED):
+        return None if status["is_sequencing"] else RESTORED
+    return RESTORED if is_behind_others(config) else None
+
+
+def fetch_own_log(config: Config, reason_code: str, passphrase: str) -> None:
+    """Fetch what the other agencies hold of a forked or restored log, so that the new era keeps it."""
+    if reason_code in (FORK, RESTORED) and not lacking_keys(config):  # without its keys no node starts
+        fetch_back(config, passphrase)
+
+
+def completed(config: Config, decision: EraDecision, now: datetime.datetime) -> EraDecision:
+    """Add the keys that the log names and this node lacks, and the revocations that would be lost."""
+    uses = dict.fromkeys([*decision.rotate, *lacking_keys(config)])
+    decision = replace(decision, rotate=[use for use in uses if use in ROTATED])
+    lost = [revoke.key for revoke in preview_era(config, decision, now).plan.lost_revokes()]
+    return replace(decision, revoke=[*decision.revoke, *lost])
+
+
+@dataclass(frozen=True, slots=True)
+class EraOutcome:
+    """What became of an installed opening. "signed" means that no node runs to apply it."""
+
+    state: Literal["open", "signed", "refused", "waiting"]
+    reason: str = ""
+
+
+def wait_for_era(config: Config, opening: Entry) -> EraOutcome:
+    """Wait until a running node has opened or refused an installed era, for `OPENING_S` seconds at most."""
+    end = time.monotonic() + OPENING_S
+    while running_process(config.data) is not None:
+        status = own_status(config) or {}
+        if status.get("origin") == card_of(opening).origin:
+            return EraOutcome("open")
+        if status.get("refused_opening") == opening.header.entry_id.hex():
+            return EraOutcome("refused", restore_sentence(status["opening"], status["sentences"]))
+        if time.monotonic() > end:
+            return EraOutcome("waiting", Sentence("it has not answered in {seconds} s", int(OPENING_S)))
+        time.sleep(PAUSE_S)
+    return EraOutcome("signed")

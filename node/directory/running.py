@@ -1,0 +1,48 @@
+"""Tells commands which process runs on an agency's folder.
+
+The node writes the id of its process into a file, and keeps the file locked. A copy of the folder, or of the
+whole machine, has the id but not the lock.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from ledger.errors import StoreError
+from pledger.base import jsonlog, system
+from pledger.base.files import disk_errors, open_to_append
+
+RUNNING_FILE = "running.lock"
+_ID_BYTES_MAX = 64
+
+
+@contextmanager
+def noted_as_running(data: Path, process: str) -> Iterator[None]:
+    """Note in the folder ``data`` that this process is its node, until the block ends.
+
+    On a full disk the node runs without the note. Commands then take it for a copy, and ask to stop it.
+    """
+    path = data / RUNNING_FILE
+    with ExitStack() as stack:
+        try:
+            with disk_errors(path):
+                file = stack.enter_context(open_to_append(path))
+                stack.enter_context(system.shared(file))  # a standby may take over from a node that hangs
+                file.truncate(0)
+                os.write(file.fileno(), process.encode())  # unbuffered, so that closing cannot fail
+        except StoreError as error:
+            jsonlog.fault("running.not_noted", error)
+        yield
+
+
+def running_process(data: Path) -> str | None:
+    """Return the id of the node's process that runs on the folder ``data``; None if no node runs on it."""
+    path = data / RUNNING_FILE
+    with disk_errors(path):
+        if not path.is_file():
+            return None
+        with path.open("rb") as file, system.held(file) as is_free:
+            return None if is_free else file.read(_ID_BYTES_MAX).decode(errors="replace")
