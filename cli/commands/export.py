@@ -14,7 +14,8 @@ from pathlib import Path
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, HEX32, command
+from cli.terminal.options import ADDRESS, HEX32, command, home_option
+from cli.terminal.trust import own_invitation
 from ledger.errors import LedgerError, MissingData
 from ledger.governance.roster import Roster, members_of, parse_roster
 from ledger.log.layout import (
@@ -88,7 +89,7 @@ class _GatheredLogs:
 
 @command(
     "export",
-    "pledger export --from http://127.0.0.1:8700 -o dossier.zip",
+    "pledger export -o dossier.zip",
     "pledger export --from http://127.0.0.1:8700 -o public",
 )
 @click.option(
@@ -96,8 +97,7 @@ class _GatheredLogs:
     "urls",
     type=ADDRESS,
     multiple=True,
-    required=True,
-    help="A node (or invitation, directory, dossier, URL) to copy.",
+    help="A node (or invitation, directory, dossier, URL) to copy; otherwise this computer's ledger.",
 )
 @click.option(
     "-o",
@@ -108,7 +108,8 @@ class _GatheredLogs:
     help="A dossier, a folder, or an object store such as s3://ledger/tree.",
 )
 @click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
-def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
+@home_option
+def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path) -> None:
     """Copy every log of a ledger into one file (a dossier) that anyone can verify offline, or into a folder.
 
     A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
@@ -117,6 +118,7 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
     The command fails if two sources, or a source and the folder, have different histories of a log, or if
     an agency has gone back. The folder loses nothing.
     """
+    urls = urls or [str(own_invitation(home, Sentence("add --from with an invitation or a node's address")))]
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
     write = _write_dossier if is_dossier else _write_folder
     with _open_sources(urls, ledger_id) as gathered, output.progress() as step:

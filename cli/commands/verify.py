@@ -29,7 +29,7 @@ from ledger.proofs.award import open_award
 from ledger.proofs.inventory import FILE_BYTES_MAX, is_saved
 from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.records.credential import is_award
-from ledger.sentence import joined
+from ledger.sentence import Sentence, joined
 from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.report import Level, Report, problem_report
@@ -46,6 +46,7 @@ PROBLEMS_SHOWN = 12
 BEGINNING_BYTES = 1024
 """Enough to tell which sort of file a file is."""
 PROOF_BYTES_MAX = 2 * 1024 * 1024
+WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger with the ledger id")
 
 
 @command(
@@ -119,7 +120,7 @@ def verify(
         if ledger is not None:
             raise Usage("an invitation names its ledger: leave out --ledger")
         target, ledger = None, target
-    trust = own_trust(home) if ledger is None else named_trust(ledger)
+    trust = own_trust(home, WITHOUT_OWN_LEDGER) if ledger is None else named_trust(ledger)
     url = trust.invitation.url if trust.invitation else None
     if target is not None and data is not None:
         if dask is not None:

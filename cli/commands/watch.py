@@ -13,7 +13,8 @@ from random import Random
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, FOLDER, command, network_option, now
+from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now
+from cli.terminal.trust import own_invitation
 from ledger.log.layout import Source
 from ledger.sentence import Sentence
 from pledger.client.http_client import HttpClient
@@ -33,9 +34,9 @@ LABELS = {
 """The line for each weight of an observation, the gravest first."""
 
 
-@command("watch", "pledger watch watched INVITATION")
+@command("watch", "pledger watch watched", "pledger watch watched INVITATION")
 @click.argument("folder", type=FOLDER)
-@click.argument("text", type=ADDRESS, metavar="INVITATION")
+@click.argument("text", type=ADDRESS, metavar="[INVITATION]", required=False)
 @click.option(
     "--every",
     "pause_s",
@@ -51,16 +52,26 @@ LABELS = {
     help="Report a log that has had no entry for so many days.",
 )
 @network_option
-def watch(folder: Path, text: str, pause_s: int | None, silent_days: int, networks: Sequence[str]) -> None:
+@home_option
+def watch(
+    folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
+) -> None:
     """Keep a copy of a ledger, and report forks, rewrites, silent logs and every change of its rules.
 
     Needs no key. Each round asks several nodes, and verifies what is new. It ends with 1 after an alarm, and
     with 3 if a node does not answer or a log is silent. The copy is in FOLDER/copy.
+
+    Without an INVITATION it watches this computer's ledger.
     """
     if pause_s is not None and output.is_json_wanted():
         raise Usage("--json prints one round: leave out --every")
-    invitation, opened = parse_invitation(text), _networks(networks)
-    run = partial(_run_round, folder, invitation, opened, 24 * silent_days)
+    if folder.parts[:1] in (("http:",), ("https:",)):
+        raise Usage("name the folder for the copy first: pledger watch FOLDER INVITATION")
+    if text is None:
+        invitation = own_invitation(home, Sentence("give an invitation after the folder"))
+    else:
+        invitation = parse_invitation(text)
+    run = partial(_run_round, folder, invitation, _networks(networks), 24 * silent_days)
     found = run()
     value = {
         "entries": found.entries,

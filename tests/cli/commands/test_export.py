@@ -13,6 +13,7 @@ from tests.support.agencies import Nodes, found_agencies
 from tests.support.forked_logs import cut, forked, reopened
 from tests.support.ledger_files import tree
 from tests.support.memory_ledger import World
+from tests.support.new_users import NewUser
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten
 
@@ -78,3 +79,17 @@ def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Node
     say("export", "--from", invitation, "-o", dossier)
     assert ask("verify", dossier, "--ledger", invitation)["verdict"] == "verified"
     assert ask("node", "status", "--url", invitation)["ledger_id"] == ledger_id.hex()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("founder", [("--school", "school-7"), ("--no-school",)], ids=["clerk", "operator"])
+def test_export_and_watch_take_the_own_ledger(founder: tuple[str, ...], tmp_path: Path, nodes: Nodes) -> None:
+    user, dossier = NewUser(tmp_path / "home"), tmp_path / "dossier.zip"
+    assert "add --from" in user.say("export", "-o", dossier, code=2)
+    assert "give an invitation" in user.say("watch", tmp_path / "watched", code=2)
+    made = user.init(*founder)
+    user.serve(nodes)
+    assert user.ask("export", "-o", dossier)["ledger_id"] == made["ledger_id"]
+    assert ask("verify", dossier, "--ledger", made["ledger_id"])["verdict"] == "verified"
+    assert user.ask("watch", tmp_path / "watched")["nodes"] == [user.url]
+    user.say("export", "-o", tmp_path / "other.zip", "--ledger", "ab" * 32, code=3)

@@ -80,3 +80,10 @@ def test_an_exception_about_the_files_of_a_node_is_a_doubt(
         break_function(monkeypatch, "pledger.dossier.monitor.publish")
         found = ask(*words, code=3)
     assert {seen["code"] for seen in found["observations"]} == {"unanswered"} and unforeseen["peer"]
+
+
+def test_an_invitation_is_not_taken_for_the_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The command would watch the own ledger, and the auditor would believe that it is the other."""
+    monkeypatch.chdir(tmp_path)
+    invitation = invitation_to("https://node.example", [World(("sport",)).roster])
+    assert "pledger watch FOLDER INVITATION" in say("watch", invitation, code=2)
