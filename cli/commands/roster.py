@@ -392,16 +392,20 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
             "  print the ledger id where people can compare it: auditors need nothing else",
         ]
     return [
-        f"{plan.config.agency} has version {plan.roster.version}; its node takes it up and spreads it",
+        f"{plan.config.agency} has version {plan.roster.version}; its node applies it and passes it on",
         ledger_id,
     ]
 
 
 def _describe_keys(roster: Roster) -> list[Part]:
-    """Return the keys that may sign the next version, which every signer should compare, and the last day."""
+    """Return the keys and the ends of logs, which every signer should compare, and the last day."""
     rows = [[name, roster.titles[name], key.hex()] for name, key in roster.agencies.items()]
     recovery = [] if roster.recovery_key is None else [f"recovery key {roster.recovery_key.hex()}"]
-    return [Table(columns=["agency", "title", "root key"], rows=rows), *recovery, last_write_text(roster)]
+    ends = [
+        f"the log of {name} ends at root {end.head.root.hex()}" for name, end in roster.final_heads.items()
+    ]
+    keys = Table(columns=["agency", "title", "root key"], rows=rows)
+    return [keys, *recovery, *ends, last_write_text(roster)]
 
 
 def _kinds_table(roster: Roster) -> Table:

@@ -40,21 +40,23 @@ def compare_json(before: Json, after: Json, path: str = "") -> Iterator[Differen
     if isinstance(before, dict) and isinstance(after, dict):
         yield from _compare_objects(before, after, path)
     elif isinstance(before, list) and isinstance(after, list):
-        yield from _compare_lists([_text(item) for item in before], [_text(item) for item in after], path)
-    elif _text(before) != _text(after):  # as text, because Python takes 1 and true for equal
-        yield Difference(path=path, before=_text(before), after=_text(after))
+        yield from _compare_lists(
+            [json_text(item) for item in before], [json_text(item) for item in after], path
+        )
+    elif json_text(before) != json_text(after):  # as text, because Python takes 1 and true for equal
+        yield Difference(path=path, before=json_text(before), after=json_text(after))
 
 
 def _compare_objects(before: dict[str, Json], after: dict[str, Json], path: str) -> Iterator[Difference]:
     for name in before | after:
-        inner = ".".join(filter(None, (path, _text(name)[1:-1])))
+        inner = ".".join(filter(None, (path, json_text(name)[1:-1])))
         if name not in before:
-            yield Difference(path=inner, before=None, after=_text(after[name]))
+            yield Difference(path=inner, before=None, after=json_text(after[name]))
         elif name not in after:
-            yield Difference(path=inner, before=_text(before[name]), after=None)
+            yield Difference(path=inner, before=json_text(before[name]), after=None)
         else:
             yield from compare_json(before[name], after[name], inner)
-    yield from _compare_order([_text(name) for name in before], [_text(name) for name in after], path)
+    yield from _compare_order([json_text(name) for name in before], [json_text(name) for name in after], path)
 
 
 def _compare_lists(before: list[str], after: list[str], path: str) -> Iterator[Difference]:
@@ -73,7 +75,7 @@ def _compare_order(before: list[str], after: list[str], path: str) -> Iterator[D
         yield Difference(path=f"{path} (order)".lstrip(), before=f"[{old}]", after=f"[{new}]")
 
 
-def _text(value: Json) -> str:
+def json_text(value: Json) -> str:
     """Return a value as JSON. Invisible characters are escaped, so that no value can hide another line."""
     text = json.dumps(value, ensure_ascii=False)
     return "".join(char if char.isprintable() else json.dumps(char)[1:-1] for char in text)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import json
+import re
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -206,13 +207,14 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     assert "and only one" in founder.say("admit", code, notary, own, "--yes", code=2)
     assert founder.files() == before
     said = founder.say("admit", code, own, "--yes")
-    assert "sport joins" in said and "recovery_key: " in said
+    assert "Add agency sport" in said and "new recovery key" in said
+    assert not re.search(r"[0-9a-f]{16}|[{\[]|null", said), "a vote is shown without hashes and JSON"
     before = sport.files()
     assert "add --recovery-code" in sport.say("join", "--yes", code=2)
     assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
     assert "is in no ledger yet" in sport.say("node", "run", code=2)
     assert sport.files() == before
-    assert "sport joins" in sport.say("join", answers=[own, "yes"])
+    assert "Add agency sport" in sport.say("join", answers=[own, "yes"])
     sport.serve(nodes)
     at_rest(nodes)
     assert not load_config(sport.directory).peers
@@ -337,7 +339,7 @@ def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path:
     assert "never expires" in district.say("admit", college, "--yes", "--root-key", second_stick, code=4)
     (district.directory / "signed-drafts.txt").unlink()
     assert "never expires" in district.say("admit", college, "--yes", code=4)
-    warning = "portfolio/district/root voted for another draft"
+    warning = "district voted for another draft"
     wait_for(lambda: warning in sport.say("admit", college, lyceum, code=2), "the node to show the vote")
     assert district.ask("admit", college, lyceum, "--yes", "--overrule")["votes"] == 1
     wait_for(

@@ -162,7 +162,7 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
     sign = ("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")
     assert "give it with --previous" in say(*sign, code=2)
     assert "does not follow" in say(*sign, "--previous", roster, code=1)
-    assert "north joins" in say(*sign, "--previous", made["district"].directory / "roster" / "1.json")
+    assert "Add agency north" in say(*sign, "--previous", made["district"].directory / "roster" / "1.json")
     finish(roster, [*signatures, tmp_path / "recovery.sig"], made["district"])
     assert parse_roster(roster.read_bytes()).recovery_key is None
 
@@ -174,16 +174,16 @@ def test_draft_show_and_sign_print_every_difference(tmp_path: Path) -> None:
     record_schema["kinds"]["attendance_summary"]["readers"].append(["clerk", "admission"])
     record_schema["kinds"]["subject_result"]["variant"]["retention_months"] = 61
     file.write_text(json.dumps(record_schema))
-    old, new = key("recovery").public_key.hex(), key("district's second key").public_key.hex()
+    new = key("district's second key").public_key.hex()
     for words in (
         ("draft", "--next", "--record-schema", file, "--recovery-key", new, "-o", roster),
         ("show", roster),
         ("sign", roster, "-o", tmp_path / "district.sig"),
     ):
         said = " ".join(say("roster", *words, *here).split())
-        assert f'recovery_key: "{old}" -> "{new}"' in said
-        assert 'kinds.attendance_summary.readers: added ["clerk", "admission"]' in said
-        assert "kinds.subject_result.variant.retention_months: 60 -> 61" in said
+        assert "Set a new recovery key" in said and (words[0] == "draft" or new in said)
+        assert "Let clerk read attendance_summary, for the purpose admission" in said
+        assert "subject_result / variant / retention_months: 61 instead of 60" in said
     assert "not compared with version 1" in say("roster", "show", roster)
 
 
