@@ -40,7 +40,7 @@ def test_the_tutorial_leads_to_marks_a_slip_and_a_verdict(tmp_path: Path) -> Non
             for command in COMMAND.findall("".join(re.findall(r"(?ms)^```sh\n(.*?)^```", section))):
                 screen += person.follow(shell, command)
                 if command == "pledger invite":
-                    [person.known["INVITATION"]] = re.findall(PRINTED["INVITATION"], screen)
+                    [person.known["INVITATION"]] = set(re.findall(PRINTED["INVITATION"], screen))
             for line in "".join(re.findall(r"(?ms)^```text\n(.*?)^```", section)).splitlines():
                 assert line.removesuffix("…") in " ".join(screen.split()), screen
             if "`pledger office`" in section:

@@ -1,0 +1,53 @@
+"""Proposes what to type next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TypeAlias
+
+from pledger.i18n import say
+
+Step: TypeAlias = tuple[str, str]
+"""What a person wants to do, and the command for it."""
+
+
+def steps_value(steps: Iterable[Step]) -> list[dict[str, str]]:
+    """Return steps as a JSON value."""
+    return [{"what": what, "type": typed} for what, typed in steps]
+
+
+def step_lines(heading: str, steps: Iterable[Step]) -> list[str]:
+    """Return a heading and its steps. Each command has a line of its own, so that people can copy it."""
+    return [heading, *(line for what, typed in steps for line in (f"  {what}", f"      {typed}"))]
+
+
+def next_steps(home: Path) -> list[Step]:
+    """Return the usual next steps, which depend on the files of the staff workspace."""
+    if not (home / "staff.key").exists():
+        return [
+            (say("See a demonstration"), "pledger demo"),
+            (say("Staff: make your key, and work in the browser"), "pledger office"),
+            (say("Operator: found a ledger"), "pledger init"),
+            (say("Auditor: check a dossier"), "pledger verify dossier.zip --ledger ID"),
+        ]
+    from pledger.workspace.store.database import DATABASE_FILE  # a newcomer's first run needs neither module
+    from pledger.workspace.store.register import has_register
+
+    office = (say("Work in the browser"), "pledger office")
+    if not (home / DATABASE_FILE).exists():
+        return [office, (say("Connect to your agency's node"), "pledger join INVITATION")]
+    if not has_register(home / DATABASE_FILE):
+        return [
+            office,
+            (say("Enrol a pupil"), "pledger enrol --help"),
+            (say("Enrol a class"), "pledger import class.csv --notice-file notice.pdf --shown-on DATE"),
+            (say("See who has which rights"), "pledger staff list"),
+        ]
+    return [
+        office,
+        (say("Record a list"), "pledger import results.csv --dry-run"),
+        (say("Record one fact"), "pledger append --help"),
+        (say("See what was signed, and what waits"), "pledger outbox list"),
+        (say("Hand out a proof of one record"), "pledger prove RECORD -o FILE"),
+    ]
