@@ -14,6 +14,7 @@ from cli.terminal.options import (
     ADDRESS,
     command,
     home_option,
+    is_named,
     new_agency_options,
     now,
     passphrase_option,
@@ -86,7 +87,7 @@ def join(
     if is_staff + is_agency + recovery > 1:
         raise Usage("join in one way: with --school or --issuer, with --agency, or with --recovery")
     is_unfinished = (typed["directory"] / REQUEST_FILE).exists()
-    if is_staff or not (is_agency or recovery or is_unfinished or _is_named("directory")):
+    if is_staff or not (is_agency or recovery or is_unfinished or is_named("directory")):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
         return
     from cli.terminal import join_dialog
@@ -105,11 +106,6 @@ def join(
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)
-
-
-def _is_named(option: str) -> bool:
-    """Return whether the user has typed an option that has a default."""
-    return click.get_current_context().get_parameter_source(option) is click.core.ParameterSource.COMMANDLINE
 
 
 def _join_as_staff(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from datetime import date
 from functools import partial
@@ -21,6 +22,7 @@ from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.entries import format_entry_file
@@ -71,6 +73,12 @@ def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bo
     """
     stored = None if passphrase_file else read_stored_passphrase(directory)
     return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new)
+
+
+def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str | None:
+    """Return what `node_passphrase` finds without asking anybody; None if there is nothing."""
+    stored = None if passphrase_file else read_stored_passphrase(directory)
+    return stored or read_passphrase(os.environ, passphrase_file)
 
 
 def warn_of_ending_rights(directory: Path, today: date) -> None:

@@ -8,7 +8,7 @@ from functools import cache
 from tools import texts
 
 OF_OPERATORS = re.compile(
-    "cli/(commands/(agency|backup|demo|era|export|node|repair|roster|verify)"
+    "cli/(commands/(agency|backup|demo|export|forks|node|repair|roster|verify)"
     "|terminal/(agency_prompts|fork_verdict|roster_text))[.]py"
 )
 """What these print stays English, beside their errors and help: no member of staff reads it."""

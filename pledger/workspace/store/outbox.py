@@ -21,12 +21,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+from collections import Counter
 from collections.abc import Callable, Collection, Container, Iterable, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain, repeat
 from pathlib import Path
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal, TypeAlias, get_args
 
 from ledger.codec import Hash, ListForm, Natural, bounded
 from ledger.entry import RECORDS_MAX, Entry, check_signature_length, parse_header
@@ -476,6 +477,16 @@ def count_unsent(path: Path) -> int | None:
     with suppress(DamagedWorkspace), reading(path) as database:
         return len(_ids_where(database, path, _UNACCEPTED))
     return None
+
+
+def count_stages(path: Path) -> Counter[str]:
+    """Return how many own entries in a database have each `OutboxEntry.word`. Needs no key."""
+    query = "SELECT stage, count(*) FROM entries WHERE box = 'own' GROUP BY stage"
+    with reading(path) as database:
+        stages = Counter(dict(database.execute(query).fetchall()))
+    if not stages.keys() <= {*get_args(State), "certified"}:
+        raise DamagedWorkspace(path, "entries")
+    return stages
 
 
 def entry_named(path: Path, prefix: str) -> bytes:

@@ -5,14 +5,18 @@ The copy only shapes forms and warnings. The node decides what a key may do.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from datetime import date
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from datetime import date, datetime
 
+from ledger.crypto import SigningKey
 from ledger.days import day_of
 from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.store.folder import WorkspaceFolder
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
-from pledger.workspace.sync.session import Session
+from pledger.workspace.sync.follow import FollowResult
+from pledger.workspace.sync.session import Screen, Session, session_of
 
 WARNING_DAYS = 30
 """Days before the end of a right from which staff and registrar are warned."""
@@ -29,11 +33,26 @@ def fetch_rights(session: Session) -> list[StaffKey]:
 
     Ended rights stay, so that a page can name the day.
     """
-    keys, own_key, unit = session.colleagues(), session.signer.public_key, session.workspace.settings.unit
-    rights = tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
-    if rights:
+    keys = session.colleagues()
+    if rights := _own_among(keys, session):
         OWN_RIGHTS.refresh(session.store, rights)
     return keys
+
+
+def look_at_rights(
+    workspace: WorkspaceFolder, signer: SigningKey, screen: Screen, now: Callable[[], datetime]
+) -> tuple[StaffKey, ...]:
+    """Ask the node for the key's present rights. Stores nothing, so the workspace need not be locked.
+
+    The agency's new keys are not followed either: the node may refuse a request that is sealed for old keys.
+    """
+    session = replace(session_of(workspace, signer, screen, now), followed=FollowResult(workspace=workspace))
+    return _own_among(session.colleagues(), session)
+
+
+def _own_among(keys: Iterable[StaffKey], session: Session) -> tuple[StaffKey, ...]:
+    own_key, unit = session.signer.public_key, session.workspace.settings.unit
+    return tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
 
 
 def refused_for_rights(outbox: Outbox) -> list[OutboxEntry]:

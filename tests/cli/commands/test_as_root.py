@@ -116,3 +116,14 @@ def test_a_command_that_stays_root_refuses_another_users_link(
     give_away(link)
     card = ("agency", "card", "--rotate", "witness", "--dir", agency.directory, "-o", server / "card.draft")
     assert f"{link} is a link" in ask(*card, code=output.UNREACHABLE)["text"]
+
+
+@pytest.mark.slow
+def test_status_reads_the_folder_as_its_owner(server: Path, agency: Agency) -> None:
+    """Root's own reading would leave files of SQLite that the node cannot open."""
+    found = ask("status", "--dir", agency.directory, code=3)["agency"]
+    assert [finding["state"] for finding in found["findings"]] == ["start"] and found["are_keys_checked"]
+    assert files_of_root(server) == [stored_passphrase_path(agency.directory).name]
+    (agency.directory / "node.toml").unlink()
+    (agency.directory / "node.toml").symlink_to(server / "etc/shadow")
+    assert "Permission denied" in say("status", "--dir", agency.directory, code=3)

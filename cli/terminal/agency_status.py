@@ -1,0 +1,111 @@
+"""Builds the operator's part of ``pledger status``.
+
+The command loads this module only where it finds an agency's folder, so that staff load no server code.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from cli.terminal import output
+from cli.terminal.agency_prompts import known_node_passphrase
+from cli.terminal.options import dir_words, now
+from cli.terminal.roster_text import ballot_lines, voters_text
+from cli.terminal.status_section import NodeStatus, Section, joined_sections, node_section, parse_status
+from ledger.errors import LedgerError
+from ledger.sentence import restore_sentence
+from node.admin.admission import look_at_next_version
+from node.admin.doctor import Examination, examine_directory
+from node.directory.config import Config, load_config
+from node.directory.stored_passphrase import read_stored_passphrase
+from pledger.base import system
+from pledger.i18n import say, translated
+from pledger.workspace.sync.joining import kept_request
+
+
+def agency_status(
+    directory: Path, passphrase_file: Path | None, *, has_workspace: bool
+) -> tuple[Section, NodeStatus | None]:
+    """Return how an agency stands, and its node's status if the node answers.
+
+    Beside a workspace, a passphrase in the option or the environment is that of the staff key.
+    """
+    here = dir_words(directory)  # before the change of user, which also changes the usual folder
+    with system.as_owner(directory):
+        if has_workspace:
+            passphrase = read_stored_passphrase(directory)
+        else:
+            passphrase = known_node_passphrase(directory, passphrase_file)
+        examined = examine_directory(directory, passphrase, int(now().timestamp()))
+        doctor = _doctor_section(examined, here, has_passphrase=passphrase is not None)
+        if not examined.url:
+            unread = Section(lines=[say("Node and votes are not shown, because node.toml cannot be read.")])
+            return joined_sections(unread, doctor), None
+        config = load_config(directory)
+        votes = _votes_section(config, here)
+    if examined.status is None or examined.status.get("agency") != config.agency:
+        silent = Section(
+            value={"url": examined.url, "is_recording": False},
+            lines=[say("The node does not answer at {url}.", examined.url)],
+        )
+        return joined_sections(silent, votes, doctor), None
+    status = parse_status(examined.status)
+    return joined_sections(node_section(examined.url, status), votes, doctor), status
+
+
+def _votes_section(config: Config, here: str) -> Section:
+    """Say which votes are open: on the agency's own request to join, or on the next roster."""
+    try:
+        if request := kept_request(config.directory):
+            line = say(
+                "The agency has asked to join, with the check code {code}. When the others have voted: "
+                "{command}",
+                request.check_code,
+                f"pledger join{here}",
+            )
+            return Section(value={"check_code": request.check_code}, lines=[line])
+        votes = look_at_next_version(config)
+    except (LedgerError, OSError) as error:
+        lines = [say("Votes are not shown: {problem}", output.text_of(error))]
+        return Section(value={"votes": None}, lines=lines)
+    lines = [] if votes.own is None else ballot_lines(votes.own)
+    if votes.other_voters:
+        lines.append(
+            say(
+                "A new roster that you have not voted for has the votes of: {voters}. Ask them for the check "
+                "codes or the draft.",
+                voters_text(votes.newest, votes.other_voters),
+            )
+        )
+    own = votes.own and {"votes": len(votes.own.votes), "votes_needed": votes.own.needed}
+    return Section(
+        value={"votes": {"own_draft": own, "other_voters": list(votes.other_voters)}},
+        lines=[
+            *(lines or [say("No open vote on the roster is known.")]),
+            say("Requests to join are not shown: only the applicant's check code finds a request."),
+        ],
+    )
+
+
+def _doctor_section(examined: Examination, here: str, *, has_passphrase: bool) -> Section:
+    """Name the doctor's findings without their remedies, and repeat the warnings."""
+    sentences = (examined.status or {}).get("sentences")
+    findings = [
+        {"state": finding.state, "detail": translated(restore_sentence(finding.detail, sentences))}
+        for finding in examined.findings
+    ]
+    warnings = [translated(text) for text in (*examined.reminders, *examined.warnings)]
+    if findings:
+        lines = [
+            say("The doctor finds problems, and says what to do: {command}", f"pledger node doctor{here}")
+        ]
+        lines += [f"- {finding['state']}: {finding['detail']}" for finding in findings]
+    else:
+        lines = [say("The doctor finds no problem.")]
+    if not has_passphrase:
+        lines.append(say("Not checked without the node's passphrase: whether its keys and records open."))
+    return Section(
+        value={"findings": findings, "warnings": warnings, "are_keys_checked": has_passphrase},
+        lines=[*lines, *(say("warning: {warning}", warning) for warning in warnings)],
+        needs_attention=bool(findings),
+    )

@@ -1,0 +1,161 @@
+"""``pledger status`` says how things stand for a clerk, an operator, both or neither."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.agencies import REPOSITORY, Nodes, wait_for
+from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.rest import at_rest
+
+pytestmark = pytest.mark.slow
+
+ENROL = ("enrol", "p1", "Nadia Fernleigh", "--class", "10A", "--notice", "model", "--shown-on", "2026-09-01")
+AWARD = ("title=Maths Challenge", "result=Gold", "date=2026-09-21")
+SCREEN_LINES = 24
+
+
+def status(user: NewUser, *words: object, code: int = 0) -> dict[str, Any]:
+    """Return the JSON answer. At a terminal, the text fits on a screen and no question is asked."""
+    assert len(user.say("status", *words, code=code, answers=[]).splitlines()) <= SCREEN_LINES
+    value: dict[str, Any] = json.loads(user.run("status", *words, "--json", code=code).stdout)
+    assert value["healthy"] == (code == 0)
+    return value
+
+
+@pytest.fixture
+def operator(tmp_path: Path, nodes: Nodes) -> NewUser:
+    user = NewUser(tmp_path / "district")
+    user.init("--no-school")
+    user.serve(nodes)
+    return user
+
+
+def ask_to_join(operator: NewUser, name: str, *words: str) -> tuple[NewUser, str]:
+    """Return a member of staff or, without ``words``, an agency that has asked to join, and the code."""
+    user, invitation = NewUser(operator.home.with_name(name)), operator.ask("invite")["invitation"]
+    return user, user.ask("join", invitation, *(words or ("--agency", name, "--url", user.url)))["check_code"]
+
+
+def hire(operator: NewUser, nodes: Nodes, until: object = LAST_DAY) -> NewUser:
+    clerk, code = ask_to_join(operator, "clerk", "--school", "school-7")
+    assert not status(clerk, code=3)["workspace"]["rights"]["has_rights"]
+    operator.say("admit", code, "--role", "clerk", "--until", until, "--title", "School 7", "--yes")
+    at_rest(nodes)
+    return clerk
+
+
+def test_a_newcomer_is_told_what_to_do_next(tmp_path: Path) -> None:
+    user = NewUser(tmp_path / "home")
+    assert "pledger init" in [step["type"] for step in status(user)["next"]]
+    assert not user.files()
+    [finding] = status(user, "--dir", tmp_path / "mistyped", code=3)["agency"]["findings"]
+    assert finding["state"] == "settings"
+
+
+def test_a_clerk_sees_node_outbox_and_rights_and_nothing_changes(operator: NewUser, nodes: Nodes) -> None:
+    clerk = hire(operator, nodes)
+    before, found = clerk.files(), status(clerk)
+    assert found["agency"] is None and found["workspace"]["is_recording"]
+    assert found["workspace"]["rights"] == {"has_rights": True, "last_day": LAST_DAY}
+    assert clerk.files() == before
+    clerk.say(*ENROL)
+    clerk.run("append", "contest_award", "--pupil", "p1", *AWARD, "--offline", code=None)
+    assert status(clerk, code=3)["workspace"]["waiting"] == 1
+    clerk.say("outbox", "send")
+    assert status(clerk)["workspace"]["waiting"] == 0
+    assert not re.search("[a-z]+ [a-z]+ [a-z]+", clerk.say("status", "--lang", "ru"))
+    nodes.served[0].stop()
+    offline = status(clerk, code=3)["workspace"]
+    assert (offline["is_recording"], offline["rights"], offline["agencies"]) == (False, None, None)
+
+
+@pytest.mark.parametrize("passphrase", [None, "not the passphrase of this key"])
+def test_without_the_passphrase_the_rights_are_named_as_not_shown(
+    passphrase: str | None, operator: NewUser, nodes: Nodes
+) -> None:
+    clerk = hire(operator, nodes)
+    clerk.environment["PLEDGER_PASSPHRASE"] = passphrase
+    assert status(clerk)["workspace"]["rights"] is None
+    assert "rights is not shown" in clerk.say("status")
+
+
+def test_the_node_of_another_ledger_is_not_taken_for_the_own(operator: NewUser, nodes: Nodes) -> None:
+    clerk, stranger = hire(operator, nodes), NewUser(operator.home.with_name("stranger"), operator.port)
+    nodes.served[0].stop()
+    stranger.init("--no-school")
+    stranger.serve(nodes)
+    clerk.environment["PLEDGER_PASSPHRASE"] = None
+    assert not status(clerk, code=3)["workspace"]["is_recording"]
+
+
+def test_a_clerks_status_loads_nothing_of_the_node(operator: NewUser, nodes: Nodes) -> None:
+    clerk = hire(operator, nodes)
+    typed = [
+        sys.executable,
+        "-X",
+        "importtime",
+        "-m",
+        "cli.main",
+        "status",
+        "--home",
+        clerk.home / ".pledger",
+    ]
+    done = subprocess.run(typed, cwd=REPOSITORY, capture_output=True, text=True, check=True)
+    assert "pledger.workspace" in done.stderr and not re.search(r"\| +node\b", done.stderr)
+
+
+def test_an_operator_sees_ending_rights_and_the_doctors_findings(operator: NewUser, nodes: Nodes) -> None:
+    soon = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=10)
+    hire(operator, nodes, soon)
+    before, found = operator.files(), status(operator)
+    assert found["workspace"] is None and found["agency"]["is_recording"]
+    assert any(str(soon) in warning for warning in found["agency"]["warnings"])
+    assert operator.files() == before
+    nodes.served[0].stop()
+    assert [finding["state"] for finding in status(operator, code=3)["agency"]["findings"]] == ["start"]
+
+
+def test_somebody_with_both_sees_both_even_if_the_workspace_is_damaged(tmp_path: Path, nodes: Nodes) -> None:
+    """The passphrase in the environment is that of the staff key, and is not tried on the node's keys."""
+    user = NewUser(tmp_path / "home")
+    user.init("--school", "school-7")
+    user.serve(nodes)
+    Path(f"{user.directory}.passphrase").unlink()
+    found = status(user)
+    assert found["workspace"]["rights"]["has_rights"] and not found["agency"]["are_keys_checked"]
+    (user.home / ".pledger/workspace.db").write_bytes(b"no database" * 1000)
+    found = status(user, code=3)
+    assert found["workspace"]["problem"] and found["agency"]["is_recording"]
+
+
+def test_each_agency_sees_the_votes_and_a_clerk_what_is_not_certified(
+    operator: NewUser, nodes: Nodes
+) -> None:
+    (sport, first), (centre, second) = ask_to_join(operator, "sport"), ask_to_join(operator, "centre")
+    assert status(sport, code=3)["agency"]["check_code"] == first
+    operator.say("admit", first, second, "--yes")
+    for user in (sport, centre):
+        user.say("join", "--yes")
+        user.serve(nodes)
+    clerk = hire(operator, nodes)
+    assert {row["agency"] for row in status(clerk)["workspace"]["agencies"]} == {
+        "district",
+        "sport",
+        "centre",
+    }
+    operator.say("admit", ask_to_join(operator, "lyceum")[1], "--yes")
+    assert status(operator)["agency"]["votes"]["own_draft"] == {"votes": 1, "votes_needed": 3}
+    wait_for(lambda: status(sport)["agency"]["votes"]["other_voters"], "the vote of the district")
+    nodes.served[-1].stop()
+    clerk.say(*ENROL)
+    assert status(clerk)["workspace"]["uncertified"] == 1
+    wait_for(lambda: status(clerk)["workspace"]["agencies"][0]["agency"] == "centre", "centre to be named")
