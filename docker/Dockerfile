@@ -19,6 +19,7 @@ RUN if [ -f /src/build/nacl-fast.min.js ]; \
     then set -- --tweetnacl /src/build/nacl-fast.min.js; \
     else apt-get update -q && apt-get install -q -y --no-install-recommends npm ca-certificates; fi \
  && /opt/pledger/bin/pledger node tweetnacl "$@"
+RUN install --mode 755 /src/docker/found.sh /opt/pledger/bin/found-trial-ledger
 
 FROM ${BASE}
 RUN python3 --version 2>/dev/null \
@@ -29,11 +30,11 @@ ENV PATH=/opt/pledger/bin:$PATH PYTHONUNBUFFERED=1
 USER pledger
 WORKDIR /var/lib/pledger
 EXPOSE 8700
-# Asked where node.toml says that it listens, which need not be 127.0.0.1. The volume is an agency's directory, or the
-# home in which `init` has made that directory.
+# Asked where node.toml says that it listens, which need not be 127.0.0.1. The agency's directory is PLEDGER_DIR, the
+# volume itself, or the folder that `init` has made in the volume.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 \
   CMD ["python", "-c", "import http.client, os, tomllib; \
-config = next(filter(os.path.exists, ['node.toml', '.pledger-agency/node.toml'])); \
+config = next(filter(os.path.exists, [os.getenv('PLEDGER_DIR', '.') + '/node.toml', '.pledger-agency/node.toml'])); \
 node = http.client.HTTPConnection(tomllib.load(open(config, 'rb'))['listen'], timeout=4); \
 node.request('GET', '/healthz'); exit(node.getresponse().status != 200)"]
 ENTRYPOINT ["pledger"]

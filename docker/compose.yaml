@@ -1,30 +1,52 @@
-# Three agencies that know each other by name. `docker/smoke.sh` makes their directories and shows how they are used.
-x-agency: &agency
+# A trial ledger of three agencies: `docker compose up` builds the image, founds the ledger once, and runs the nodes.
+x-container: &container
   image: ${PLEDGER_IMAGE:-pledger}
   hostname: agency  # a node takes a new name for a sign that its database was copied
-  environment:
-    PLEDGER_PASSPHRASE_FILE: /run/pledger/passphrase
-    PGPASSFILE: /run/pledger/pgpass
-  restart: unless-stopped
+  volumes: ["agencies:/var/lib/pledger"]
   stop_grace_period: 15s
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+x-agency: &agency
+  <<: *container
+  depends_on:
+    found: {condition: service_completed_successfully}
+  restart: unless-stopped
+
+x-environment: &environment
+  PGPASSWORD: ${POSTGRES_PASSWORD:-trial}
+
 services:
+  found:
+    <<: *container
+    build:
+      context: ..
+      dockerfile: docker/Dockerfile
+      args:
+        BASE: ${PLEDGER_BASE:-debian:bookworm-slim}
+    entrypoint: [found-trial-ledger]  # found.sh
+    environment:
+      DISTRICT_PORT: ${DISTRICT_PORT:-8701}
+      SPORT_PORT: ${SPORT_PORT:-8702}
+      CENTRE_PORT: ${CENTRE_PORT:-8703}
+    healthcheck: {disable: true}
+    networks:
+      default: {aliases: [district]}  # the district's node runs here while the others join
+
   district:
     <<: *agency
+    environment: {<<: *environment, PLEDGER_DIR: /var/lib/pledger/district}
     ports: ["127.0.0.1:${DISTRICT_PORT:-8701}:8700"]
-    volumes: ["${PLEDGER_AGENCIES:-./agencies}/district:/var/lib/pledger", "${PLEDGER_AGENCIES:-./agencies}/secret:/run/pledger:ro"]
   sport:
     <<: *agency
+    environment: {<<: *environment, PLEDGER_DIR: /var/lib/pledger/sport}
     ports: ["127.0.0.1:${SPORT_PORT:-8702}:8700"]
-    volumes: ["${PLEDGER_AGENCIES:-./agencies}/sport:/var/lib/pledger", "${PLEDGER_AGENCIES:-./agencies}/secret:/run/pledger:ro"]
   centre:
     <<: *agency
+    environment: {<<: *environment, PLEDGER_DIR: /var/lib/pledger/centre}
     ports: ["127.0.0.1:${CENTRE_PORT:-8703}:8700"]
-    volumes: ["${PLEDGER_AGENCIES:-./agencies}/centre:/var/lib/pledger", "${PLEDGER_AGENCIES:-./agencies}/secret:/run/pledger:ro"]
 
   # docker compose --profile server up: PostgreSQL for the databases of an agency that has moved there (README).
   database:
@@ -34,8 +56,8 @@ services:
     environment:
       POSTGRES_USER: pledger
       POSTGRES_DB: log
-      POSTGRES_PASSWORD_FILE: /run/pledger/postgres
-    volumes: ["database:/var/lib/postgresql/data", "${PLEDGER_AGENCIES:-./agencies}/secret:/run/pledger:ro"]
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:-trial}
+    volumes: ["database:/var/lib/postgresql/data"]
 
   # docker compose --profile watch up: Prometheus on port 9090, its dashboard on port 3000.
   prometheus:
@@ -57,5 +79,6 @@ services:
       - ./grafana/pledger.json:/var/lib/grafana/dashboards/pledger.json:ro
 
 volumes:
+  agencies:
   database:
   prometheus:

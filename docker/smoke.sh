@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Builds the image, and runs one agency with one volume. Then founds a ledger of three agencies in containers, appends through
-# the published ports, kills one container and cuts another off the network, and verifies the dossier without any network.
-# Ends with status 0 only if all of it holds, and leaves nothing behind but a base image (KEEP=1 leaves it running).
+# Builds the image, and runs one agency with one volume. Then lets `docker compose up` found three agencies, interrupts that
+# once, types the commands that it prints, kills one container and cuts another off the network, and verifies the dossier
+# without any network. Ends with status 0 only if all of it holds, and leaves nothing behind but a base image (KEEP=1 leaves
+# it running).
 #   docker/smoke.sh            needs root, as files are given to the container's user, and an engine or Debian's docker.io
 set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d /tmp/pledger-smoke.XXXXXX)
 engine_pid=
-export PLEDGER_AGENCIES=$work/agencies PLEDGER_IMAGE=pledger-smoke COMPOSE_PROJECT_NAME=pledger-smoke
+export PLEDGER_IMAGE=pledger-smoke COMPOSE_PROJECT_NAME=pledger-smoke
 export DISTRICT_PORT=${DISTRICT_PORT:-18701} SPORT_PORT=${SPORT_PORT:-18702} CENTRE_PORT=${CENTRE_PORT:-18703}
 agencies=(district sport centre)
 declare -A port=([district]=$DISTRICT_PORT [sport]=$SPORT_PORT [centre]=$CENTRE_PORT)
@@ -15,10 +16,10 @@ declare -A port=([district]=$DISTRICT_PORT [sport]=$SPORT_PORT [centre]=$CENTRE_
 say() { printf '[%3d s] %s\n' "$SECONDS" "$*"; }
 fail() { say "FAILED: $*" >&2; exit 1; }
 
-compose() {
-    if docker compose version >/dev/null 2>&1; then docker compose -f docker/compose.yaml "$@"
-    else docker-compose -f docker/compose.yaml "$@"; fi
-}
+compose() (
+    cd docker
+    if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi
+)
 
 clean_up() {
     status=$?
@@ -59,46 +60,37 @@ until_true() {
 }
 
 find_base() {
-    base=debian:bookworm-slim
-    if docker image inspect $base >/dev/null 2>&1 || timeout 60 docker pull -q $base >/dev/null 2>&1; then return; fi
-    base=pledger-base
-    docker image inspect $base >/dev/null 2>&1 && return
+    export PLEDGER_BASE=debian:bookworm-slim
+    if docker image inspect $PLEDGER_BASE >/dev/null 2>&1 || timeout 60 docker pull -q $PLEDGER_BASE >/dev/null 2>&1; then return; fi
+    PLEDGER_BASE=pledger-base
+    docker image inspect $PLEDGER_BASE >/dev/null 2>&1 && return
     command -v mmdebstrap >/dev/null || fail "no image of Debian is reachable, and mmdebstrap to make one is not installed"
     say "no image of Debian is reachable: making one from Debian's packages"
-    mmdebstrap --quiet --variant=minbase --include=python3-venv,ca-certificates bookworm | docker import - $base >/dev/null
+    mmdebstrap --quiet --variant=minbase --include=python3-venv,ca-certificates bookworm | docker import - $PLEDGER_BASE >/dev/null
 }
 
 # pledger ARGUMENTS...: the command of the image, as a user of this machine would type it
 pledger() {
-    docker run --rm --network "${network:-host}" --user 10001 --env PLEDGER_PASSPHRASE_FILE="$work/secret/passphrase" \
-        --env PLEDGER_ROOT_PASSPHRASE="the root keys of the smoke test" --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
+    docker run --rm --network "${network:-host}" --user 10001 --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
 }
 
 # field NAME: a text in the JSON that a command has printed
 field() { grep -o "\"$1\": \"[^\"]*\"" | head -1 | cut -d'"' -f4; }
 
-# make_agency NAME COMMAND...: runs `init` or `join`. The containers stand in one of the engine's private networks
-make_agency() {
-    local name=$1
-    shift
-    pledger --json "$@" --agency "$name" --url "http://$name:8700" --listen 0.0.0.0:8700 --dir "agencies/$name" \
-        --node-passphrase-file secret/passphrase --network 10.0.0.0/8 --network 172.16.0.0/12 --network 192.168.0.0/16
-    sed -i 's/^metrics = ""/metrics = "0.0.0.0:9700"/' "$work/agencies/$name/node.toml"
-}
+up() { compose up --detach >"$work/up.log" 2>&1 || { tail -20 "$work/up.log" >&2; fail "docker compose up"; }; }
+founder() { docker ps --all --quiet --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME --filter label=com.docker.compose.service=found; }
+has_said() { docker logs "$(founder)" 2>&1 | grep "$1"; }
 
-found_ledger() {
-    mkdir -p "$work/agencies" "$work/agencies/secret" "$work/secret"
-    printf 'a passphrase for the smoke test\n' | tee "$work/secret/passphrase" >"$work/agencies/secret/passphrase"
-    chown -R 10001 "$work"
-    ledger=$(make_agency district init --ledger smoke --record-schema russia --no-school | field ledger_id)
-    compose up --detach district >/dev/null 2>&1 || compose up --detach district
-    until_true 60 "district does not sequence" sequences district
-    local invitation codes=() network  # where `pledger` runs: the nodes know each other by name only there
-    network=$(docker network ls --format '{{.Name}}' | grep '^pledger-smoke')
-    invitation=$(pledger --json invite --dir agencies/district | field invitation)
-    for name in sport centre; do codes+=("$(make_agency "$name" join "$invitation" | field check_code)"); done
-    pledger admit "${codes[@]}" --yes --dir agencies/district >/dev/null 2>"$work/last" || { cat "$work/last" >&2; fail "admit"; }
-    for name in sport centre; do pledger join --wait --yes --dir "agencies/$name" >/dev/null 2>"$work/last" || { cat "$work/last" >&2; fail "join"; }; done
+# The first `up` builds the image. The founding is killed when all agencies are admitted, and one has still to accept.
+interrupt_founding() {
+    compose up --detach >"$work/up.log" 2>&1 &
+    local up_pid=$!
+    until has_said "centre accepts the roster" >/dev/null; do
+        kill -0 $up_pid 2>/dev/null || { tail -20 "$work/up.log" >&2; fail "docker compose up has ended too early"; }
+        sleep 0.2
+    done
+    docker kill --signal KILL "$(founder)" >/dev/null
+    ! wait $up_pid || fail "the nodes were started without a founded ledger"
 }
 
 is_healthy() { [ "$(docker inspect --format '{{.State.Health.Status}}' "$1")" = healthy ]; }
@@ -126,24 +118,28 @@ run_single_agency() {
 url() { echo "http://127.0.0.1:${port[$1]}"; }
 sequences() { pledger --json node status --url "$(url "$1")" | grep -q '"is_sequencing": true'; }
 
-enrol_class() {
-    invitation=$(pledger --json invite --url "$(url district)" --dir agencies/district | field invitation)
-    code=$(pledger --json join "$invitation" --school school-1 --home clerk | field check_code)
-    pledger admit "$code" --role clerk --title "School 1" --until "$(date -d '+1 year' +%F)" --yes \
-        --dir agencies/district --node "$(url district)" >/dev/null
-    cp cli/samples/roster.csv "$work/roster.csv"
-    echo "what is recorded, and why" >"$work/notice.txt"
-    pledger import roster.csv --notice-file notice.txt --shown-on 2026-09-01 --yes --home clerk >/dev/null
+# clerk ARGUMENTS...: a command in the district's container
+clerk() { compose exec -T -e "PLEDGER_PASSPHRASE=the clerk of the smoke test" district pledger "$@"; }
+
+# Types the commands that the founding has printed. The others need a moment to certify.
+follow_printed_steps() {
+    local steps step code=
+    mapfile -t steps < <(has_said '^ *docker compose exec district pledger ' | sed 's/.* district pledger //')
+    [ ${#steps[@]} = 5 ] || fail "the founding has printed ${#steps[@]} commands"
+    for step in "${steps[@]}"; do
+        until_true 30 "pledger $step" eval "clerk ${step/ CODE / $code }"
+        code=${code:-$(grep -oE '([0-9A-Z]{4}-){4}[0-9A-Z]{4}' "$work/last")}
+    done
 }
 
 append() {
-    pledger append contest_award "title=$1" level=school result=Gold date=2026-11-12 --pupil 7a-01 --home clerk >/dev/null
+    clerk append contest_award "title=$1" level=school result=Gold "date=$(date -u +%F)" --pupil p1 >/dev/null
 }
 
 # holds AGENCY SIZE: the node shows so many entries of the district's log, or more
 holds() {
     local shown
-    shown=$(pledger --json node status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"smoke/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
+    shown=$(pledger --json node status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"trial/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
     [ "${shown:-0}" -ge "$2" ]
 }
 
@@ -164,25 +160,29 @@ python3 -m pip wheel --quiet --wheel-dir build/wheels ".[postgres]" >"$work/whee
 tweetnacl=$(npm pack --silent --ignore-scripts --pack-destination "$work" "$(field package <node/web/tweetnacl.json)") \
     || fail "TweetNaCl cannot be fetched (on Debian: apt install npm)"
 tar --extract --file "$work/$tweetnacl" --directory build --strip-components 1 package/nacl-fast.min.js
-docker build --build-arg BASE=$base -f docker/Dockerfile -t $PLEDGER_IMAGE . >"$work/build.log" 2>&1 \
-    || { tail -20 "$work/build.log" >&2; fail "the image cannot be built"; }
+chown 10001 "$work"
+interrupt_founding
 say "built the image: $(docker image inspect $PLEDGER_IMAGE --format '{{.Size}}' | awk '{printf "%d MB", $1/1e6}')"
 [ "$(docker run --rm --entrypoint id $PLEDGER_IMAGE -u)" = 10001 ] || fail "the image runs as root"
 run_single_agency
 say "init and a node share one volume, and the ledger outlives its container"
-found_ledger
-say "founded ledger $ledger"
-compose up --detach --quiet-pull >/dev/null 2>&1 || compose up --detach
+up
 for name in "${agencies[@]}"; do until_true 60 "$name does not sequence" sequences "$name"; done
-enrol_class
+ledger=$(pledger --json node status --url "$(url district)" | field ledger_id)
+say "the interrupted founding went on: ledger $ledger"
+follow_printed_steps
+compose down >/dev/null 2>&1
+up
+for name in "${agencies[@]}"; do until_true 60 "$name does not sequence in a new container" sequences "$name"; done
+! has_said 'founds\|asks to join' || fail "a second up has founded something anew"
 append first
 size=$(pledger --json node status --url "$(url district)" | tr -d '\n ' | grep -o '"size":[0-9]*' | head -1 | cut -d: -f2)
-say "three agencies sequence; a class is enrolled through port $DISTRICT_PORT"
+say "the printed commands work, and a second up keeps the ledger"
 
 docker kill --signal KILL "$(compose ps -q centre)" >/dev/null
 append while-centre-is-down
 until_true 30 "sport did not copy while centre was down" holds sport "$((size))"
-compose up --detach >/dev/null 2>&1
+up
 until_true 60 "centre did not catch up after kill -9" holds centre "$((size + 1))"
 say "centre was killed, came back, and caught up"
 
