@@ -9,7 +9,7 @@ from tools import texts
 
 OF_OPERATORS = re.compile(
     "cli/(commands/(agency|backup|demo|export|forks|node|repair|roster|verify)"
-    "|terminal/(agency_prompts|fork_verdict|roster_text))[.]py"
+    "|terminal/(agency_prompts|fork_verdict))[.]py"
 )
 """What these print stays English, beside their errors and help: no member of staff reads it."""
 
