@@ -14,7 +14,7 @@ from cli.terminal.options import (
     ADDRESS,
     command,
     home_option,
-    is_named,
+    is_typed,
     new_agency_options,
     now,
     passphrase_option,
@@ -87,7 +87,7 @@ def join(
     if is_staff + is_agency + recovery > 1:
         raise Usage("join in one way: with --school or --issuer, with --agency, or with --recovery")
     is_unfinished = (typed["directory"] / REQUEST_FILE).exists()
-    if is_staff or not (is_agency or recovery or is_unfinished or is_named("directory")):
+    if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
         return
     from cli.terminal import join_dialog

@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 
 from cli.terminal import output
 from cli.terminal.answer import Part
-from cli.terminal.options import command, directory_option, home_option, is_named, now, passphrase_option
+from cli.terminal.options import command, directory_option, home_option, is_typed, now, passphrase_option
 from cli.terminal.status_section import (
     NodeStatus,
     Section,
@@ -56,7 +56,7 @@ def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
     if has_workspace:
         passphrase = read_passphrase(os.environ, passphrase_file)
         found["workspace"] = (say("Staff workspace {path}", home), *_workspace_status(home, passphrase))
-    if directory.exists() or is_named("directory"):
+    if directory.exists() or is_typed("directory"):
         from cli.terminal.agency_status import agency_status
 
         examined = agency_status(directory, passphrase_file, has_workspace=has_workspace)

@@ -9,11 +9,11 @@ from pathlib import Path
 
 from cli.terminal import output
 from cli.terminal.agency_prompts import known_node_passphrase
+from cli.terminal.doctor_text import finding_lines, finding_value
 from cli.terminal.options import dir_words, now
 from cli.terminal.roster_text import ballot_lines, voters_text
 from cli.terminal.status_section import NodeStatus, Section, joined_sections, node_section, parse_status
 from ledger.errors import LedgerError
-from ledger.sentence import restore_sentence
 from node.admin.admission import look_at_next_version
 from node.admin.doctor import Examination, examine_directory
 from node.directory.config import Config, load_config
@@ -37,7 +37,7 @@ def agency_status(
         else:
             passphrase = known_node_passphrase(directory, passphrase_file)
         examined = examine_directory(directory, passphrase, int(now().timestamp()))
-        doctor = _doctor_section(examined, here, has_passphrase=passphrase is not None)
+        doctor = _doctor_section(examined, directory, has_passphrase=passphrase is not None)
         if not examined.url:
             unread = Section(lines=[say("Node and votes are not shown, because node.toml cannot be read.")])
             return joined_sections(unread, doctor), None
@@ -87,21 +87,11 @@ def _votes_section(config: Config, here: str) -> Section:
     )
 
 
-def _doctor_section(examined: Examination, here: str, *, has_passphrase: bool) -> Section:
-    """Name the doctor's findings without their remedies, and repeat the warnings."""
-    sentences = (examined.status or {}).get("sentences")
-    findings = [
-        {"state": finding.state, "detail": translated(restore_sentence(finding.detail, sentences))}
-        for finding in examined.findings
-    ]
+def _doctor_section(examined: Examination, directory: Path, *, has_passphrase: bool) -> Section:
+    """Repeat the doctor's findings and warnings."""
+    findings = [finding_value(finding, directory, examined) for finding in examined.findings]
     warnings = [translated(text) for text in (*examined.reminders, *examined.warnings)]
-    if findings:
-        lines = [
-            say("The doctor finds problems, and says what to do: {command}", f"pledger node doctor{here}")
-        ]
-        lines += [f"- {finding['state']}: {finding['detail']}" for finding in findings]
-    else:
-        lines = [say("The doctor finds no problem.")]
+    lines = finding_lines(findings) or [say("The doctor finds no problem.")]
     if not has_passphrase:
         lines.append(say("Not checked without the node's passphrase: whether its keys and records open."))
     return Section(
