@@ -16,6 +16,7 @@ NewsCode: TypeAlias = Literal[
     "entry.dropped",
     "entry.recorded",
     "entry.refused",
+    "entry.unproven",
     "entry.withdrawn",
     "erasure.destroyed",
     "erasure.downloaded",
@@ -39,6 +40,7 @@ NewsCode: TypeAlias = Literal[
     "receipt.moved",
     "receipt.refused",
     "receipt.sent_again",
+    "receipt.unconfirmed",
 ]
 
 

@@ -30,7 +30,7 @@ from pledger.workspace.store.database import DATABASE_FILE
 from pledger.workspace.store.folder import open_workspace
 from pledger.workspace.store.outbox import entry_named
 from pledger.workspace.sync.due_receipts import note_certified
-from pledger.workspace.sync.receipts import Cards, ProvenPlace, fetch_place, read_cards
+from pledger.workspace.sync.places import Cards, ProvenPlace, fetch_place, read_cards
 
 POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""

@@ -20,6 +20,10 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     ),
     "entry.recorded": Sentence("entry {entry}, which had waited, is recorded now"),
     "entry.refused": Sentence("entry {entry}, which had waited, was refused: {detail}"),
+    "entry.unproven": Sentence(
+        "entry {entry} still waits, because the node's answer proves nothing ({detail}). Tell the agency's "
+        "operator"
+    ),
     "entry.withdrawn": Sentence("entry {entry}: {detail}"),
     "erasure.destroyed": Sentence(
         "{count} record was destroyed in the outbox too: its family had it erased, or the retention period "
@@ -104,6 +108,12 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     ),
     "receipt.sent_again": Sentence(
         "the node had lost entry {entry} (was an older backup restored?): it was sent again and is recorded"
+    ),
+    "receipt.unconfirmed": Sentence(
+        "{count} entry was accepted, but the node does not show it now, so it may be in no log. It is kept "
+        "here: type pledger outbox send again later",
+        plural="{count} entries were accepted, but the node does not show them now, so they may be in no "
+        "log. They are kept here: type pledger outbox send again later",
     ),
 }
 

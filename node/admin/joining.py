@@ -39,7 +39,7 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.workspace.sync.joining import REQUEST_FILE, current_request
-from pledger.workspace.sync.receipts import read_cards
+from pledger.workspace.sync.places import read_cards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

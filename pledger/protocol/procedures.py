@@ -184,6 +184,11 @@ def check_receipt(
     return proof, leaf, check_proof(proof, leaf.hash, verifier)
 
 
+def checkpoint_in(receipt: bytes) -> Checkpoint:
+    """Return the checkpoint in a receipt, unchecked. Its origin names the era whose key has to verify it."""
+    return parse_checkpoint(parse_note(parse_proof(receipt).checkpoint).text)
+
+
 def fetch_checkpoint(origin: Origin, branch: str = "") -> Procedure[tuple[bytes, Checkpoint] | None]:
     """Return a log's newest checkpoint on the node, as bytes and parsed, or None.
 

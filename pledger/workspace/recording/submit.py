@@ -20,7 +20,7 @@ from pledger.workspace.model.pupil import Change
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition, sign_records
-from pledger.workspace.sync.receipts import ProvenPlace, fetch_place
+from pledger.workspace.sync.places import ProvenPlace, fetch_place
 from pledger.workspace.sync.session import Session
 
 
@@ -165,7 +165,8 @@ def submit_result(
         (refusal for outcome in outcomes for refusal in _refusals(outcome, by_label)),
         key=lambda refusal: refusal.row or 0,
     )
-    return SubmitResult(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
+    stopped = delivery.why_waiting(entry.entry_id for entry in unsent)
+    return SubmitResult(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=stopped)
 
 
 def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tuple[bytes, ProvenPlace]:

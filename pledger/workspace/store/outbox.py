@@ -49,7 +49,7 @@ from pledger.workspace.store.database import (
     write_note,
 )
 from pledger.workspace.store.download_notes import flag_downloads
-from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.index import RecordIndex, summarize
 from pledger.workspace.store.tags import Tags, tag_number
@@ -153,6 +153,14 @@ class OutboxEntry:
         return ""
 
 
+class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
+    """Entries that stand in the history that ends with ``leaf``. A log that has the leaf has them all."""
+
+    leaf: bytes = b""
+    ids: frozenset[bytes] = frozenset()
+
+
+_CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries)
 _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
 """Waiting or refused. A row with a damaged stage meets this condition too, so the damage is noticed."""
@@ -200,9 +208,17 @@ class Outbox:
             for stored in entries:
                 self._store(database, stored)
 
-    def uncertified(self) -> list[OutboxEntry]:
-        """Return the accepted entries whose receipts are not certified."""
-        return self._entries_where("stage = 'accepted'")
+    def uncertified_ids(self) -> list[bytes]:
+        """Return the ids of the accepted entries whose receipts are not certified."""
+        return self._ids_where("stage = 'accepted'")
+
+    def confirmed(self) -> ConfirmedEntries:
+        """Return what `note_confirmed` has stored."""
+        return _CONFIRMED.read(self._sealed)
+
+    def note_confirmed(self, confirmed: ConfirmedEntries) -> None:
+        """Store which entries the node has shown in a single history of its log."""
+        _CONFIRMED.refresh(self._sealed, confirmed)
 
     def among(self, entry_ids: Iterable[bytes]) -> list[OutboxEntry]:
         """Return the entries with the given ids, in any state. Unknown ids are skipped."""

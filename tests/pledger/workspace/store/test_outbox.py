@@ -344,9 +344,9 @@ def test_an_entry_is_sent_again_if_the_entry_before_it_was_signed_again(sender: 
 
 @pytest.mark.parametrize("status", [404, 429, 500, 502, 503])
 def test_an_answer_that_judges_nothing_leaves_the_entry_waiting(sender: Sender, status: int) -> None:
-    sender.sign(1)
+    [stored] = sender.sign(1)
     delivery, _ = sender.send(Response(status=status, body=b"<html>busy</html>"))
-    assert delivery.stopped is not None
+    assert delivery.why_waiting([stored.entry_id]) is not None
     assert sender.states() == ["waiting"]
 
 
@@ -378,7 +378,7 @@ def test_a_new_era_is_asked_about_an_entry_of_which_a_record_was_erased(sender: 
     sender.outbox.update(accepted(stored, b"receipt", cosigned=("sport",)))
     sender.outbox.follow(2)
     sender.outbox.forget([stored.records[0].hash])
-    assert [entry.entry_id for entry in sender.outbox.uncertified()] == [stored.entry_id]
+    assert sender.outbox.uncertified_ids() == [stored.entry_id]
 
 
 def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Sender) -> None:
@@ -450,7 +450,7 @@ def test_only_the_entry_s_own_receipt_under_the_log_key_is_taken(sender: Sender)
         (b"<html>welcome</html>", LedgerError),
     ):
         delivery, _ = sender.send(Response(status=200, body=body))
-        assert isinstance(delivery.stopped, error) and sender.states() == ["waiting"]
+        assert isinstance(delivery.unproven[stored.entry_id], error) and sender.states() == ["waiting"]
 
 
 def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sender) -> None:

@@ -31,7 +31,8 @@ from pledger.workspace.store.database import DATABASE_FILE, writing
 from pledger.workspace.store.folder import Target
 from pledger.workspace.store.outbox import Outbox, OutboxEntry, accepted
 from pledger.workspace.sync.delivery import sign_records
-from pledger.workspace.sync.receipts import Renewal, read_cards, renew
+from pledger.workspace.sync.places import read_cards
+from pledger.workspace.sync.receipts import Renewal, renew
 from tests.support.damaged_bytes import flipped
 from tests.support.memory_ledger import Log, World, key, record, seed
 from tests.support.staff_workspace import (
@@ -303,7 +304,8 @@ def test_a_node_that_cannot_say_leaves_everything_as_it_is(
     """Nothing is asked twice, and nothing is sent."""
     plain = [holder.accept(record(term=term)) for term in ("q1", "q2")]
     holder.node.cosigners, holder.node.changed = QUORUM, changed
-    assert holder.look().findings == ()
+    renewal = holder.look()
+    assert (renewal.findings, renewal.unconfirmed) == ((), 2)
     assert sorted(holder.outbox.entries(), key=plain.index) == plain
     assert len(holder.node.asked) <= 2 and not any("POST" in request for request in holder.node.asked)
 
@@ -316,10 +318,43 @@ def test_a_log_under_another_key_than_the_workspace_knows_is_left_alone(holder: 
     assert holder.node.asked == ["GET /v1/cards"] and holder.only() == plain
 
 
-def test_in_a_ledger_of_one_nobody_is_asked(tmp_path: Path) -> None:
+def test_in_a_ledger_of_one_a_single_question_confirms_the_entries_that_were_seen(tmp_path: Path) -> None:
     holder = ReceiptHolder(tmp_path / "outbox", World([AGENCY]))
-    holder.accept(record())
-    assert holder.look() == Renewal() and holder.node.asked == ["GET /v1/cards"]
+    *_, last = [holder.accept(record(term=term)) for term in ("q1", "q2", "q3")]
+    assert holder.look() == Renewal()
+    holder.node.asked.clear()
+    assert holder.look() == Renewal()
+    assert holder.node.asked == ["GET /v1/cards", f"GET /v1/entries/{last.entry_id.hex()}"]
+
+
+def test_in_a_ledger_of_one_a_lost_entry_is_sent_again(tmp_path: Path) -> None:
+    """Another copy of the node answers. The second time it has the newest entry, but in another history."""
+    holder = ReceiptHolder(tmp_path / "outbox", World([AGENCY]))
+    _, last = [holder.accept(record(term=term)) for term in ("q1", "q2")]
+    assert holder.found() == []
+    holder.lose()
+    assert holder.found() == ["sent_again"]
+    holder.lose(2)
+    holder.log.take(holder.log.leaf(last.submission.entry))
+    assert holder.found() == ["sent_again", "contradicts"]
+
+
+def test_lost_entries_are_sent_again_in_the_order_of_the_log(holder: ReceiptHolder) -> None:
+    """The numbers in the outbox begin anew whenever nothing waits."""
+    entries = [holder.accept(record(term=term)) for term in ("q1", "q2", "q3")]
+    holder.outbox.update(replace(entries[1], number=2))
+    holder.lose(3)
+    assert [finding.stored for finding in holder.look().findings] == entries
+
+
+@pytest.mark.parametrize("status", [200, 500])
+def test_a_bad_answer_about_one_entry_hides_no_other_entry(holder: ReceiptHolder, status: int) -> None:
+    first, _ = [holder.accept(record(term=term)) for term in ("q1", "q2")]
+    holder.lose()
+    holder.node.changed[f"GET /v1/entries/{first.entry_id.hex()}"] = replace(BUSY, status=status)
+    renewal = holder.look()
+    assert [finding.word for finding in renewal.findings] == ["false", "sent_again"]
+    assert (renewal.unconfirmed, renewal.is_complete) == (1, False)
 
 
 def test_a_certified_entry_is_not_opened(holder: ReceiptHolder) -> None:

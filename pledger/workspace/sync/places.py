@@ -1,0 +1,245 @@
+"""Checks the receipts that a node shows, and finds what they prove: the entry's place, and who has cosigned.
+
+All keys are derived from the ledger id: the id gives the rosters, the rosters give the root keys, the root
+keys have signed the cards, and the cards contain the keys of logs and witnesses for each era. No node is
+trusted. An era gets no more cosignatures after it has ended. An entry in an earlier era is therefore also
+certified if a later era keeps the entry, and the opening of that later era is certified.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from ledger.errors import Malformed, VerificationError
+from ledger.governance.events import Card
+from ledger.governance.quorum import (
+    EraKeys,
+    is_certified_by_cards,
+    parse_card_entries,
+    parse_era_keys,
+    witness_verifier,
+)
+from ledger.governance.roster import Roster
+from ledger.origin import Origin, parse_origin
+from ledger.tlog.checkpoint import Checkpoint
+from ledger.tlog.cosignature import is_cosigned
+from ledger.tlog.merkle import check_consistency
+from ledger.tlog.note import Note, NoteVerifier, parse_note, verifier_of
+from ledger.tlog.proof import parse_proof
+from pledger.protocol.messages import ProblemAnswer, Procedure
+from pledger.protocol.procedures import (
+    check_receipt,
+    checkpoint_in,
+    fetch_branches,
+    fetch_cards,
+    fetch_consistency,
+    fetch_receipt,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProvenPlace:
+    """What a receipt proves: the entry's place in the log, and who has cosigned the checkpoint."""
+
+    receipt: bytes
+    index: int
+    checkpoint: Checkpoint
+    is_certified: bool
+    cosigned: tuple[str, ...]
+    """Agencies that have cosigned the checkpoint, or the opening of the later era that keeps the entry."""
+    missing: tuple[str, ...]
+    """The agencies of the roster that have not cosigned."""
+
+    @property
+    def origin(self) -> Origin:
+        """The name of the log (ledger, agency and era) that contains the entry."""
+        return parse_origin(self.checkpoint.origin)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cards:
+    """The agencies' cards that a node shows, checked with the root keys in the rosters."""
+
+    roster: Roster
+    """The newest known version."""
+    newest: Mapping[str, Card]
+    """Agency to the newest card."""
+    eras: Mapping[str, EraKeys]
+    """Origin to the keys of an era, including the earlier eras of the node's own agency."""
+    is_missing_bodies: bool = False
+    """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
+
+    def log(self, origin: Origin) -> NoteVerifier:
+        """Return the key that verifies checkpoints of the log ``origin``; raise `VerificationError` if
+        unknown."""
+        era_keys = self.eras.get(str(origin))
+        if era_keys is None:
+            raise VerificationError(
+                "the node shows no card of {agency} by the root key that the roster names", origin
+            )
+        return verifier_of(str(origin), era_keys.card.log_key)
+
+    def logs_of(self, agency: str) -> tuple[NoteVerifier, ...]:
+        """Return the keys that verify an agency's checkpoints, before and after each repair, oldest first."""
+        origins = sorted(origin for origin in map(parse_origin, self.eras) if origin.agency == agency)
+        return tuple(map(self.log, origins))
+
+    def cosigners(self, note: Note, origin: Origin) -> tuple[str, ...]:
+        """Return the agencies in the roster that have cosigned a checkpoint of the log ``origin``."""
+        cards = self._cards_for(origin)
+        ledger = self.roster.ledger
+        return tuple(
+            name
+            for name in self.roster.agencies
+            if name in cards and is_cosigned(note, witness_verifier(ledger, name, cards[name]))
+        )
+
+    def is_certified(self, note: Note, origin: Origin) -> bool:
+        """Return whether a quorum of the agencies has cosigned a checkpoint of the log ``origin``."""
+        return is_certified_by_cards(note, self.roster, self._cards_for(origin))
+
+    def eras_keeping(self, origin: Origin, index: int) -> list[EraKeys]:
+        """Return the keys of a log's later repairs (eras) that keep the entry at ``index``, newest first."""
+        origins = sorted(
+            candidate for candidate in map(parse_origin, self.eras) if candidate.agency == origin.agency
+        )
+        later = [self.eras[str(candidate)] for candidate in reversed(origins) if candidate.era > origin.era]
+        return [
+            keys for keys in later if keys.kept and keys.kept.era == origin.era and index < keys.kept.size
+        ]
+
+    def _cards_for(self, origin: Origin) -> dict[str, Card]:
+        """Return each agency's card of keys for checking cosignatures of the log ``origin``.
+
+        The log's own agency may have had another witness key before a repair.
+        """
+        era_keys, newest = self.eras.get(str(origin)), self.newest.get(origin.agency)
+        if era_keys is None or (newest is not None and newest.origin == str(origin)):
+            return dict(self.newest)
+        return {**self.newest, origin.agency: era_keys.card}
+
+
+def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
+    """Fetch the agencies' cards of keys from a node, and check them with all known ``rosters``."""
+    raw, is_missing_bodies = yield from fetch_cards()
+    newest = parse_card_entries(raw, rosters[-1], ledger_id)
+    return Cards(
+        roster=rosters[-1],
+        newest={name: entry.card for name, entry in newest.items()},
+        eras=parse_era_keys(raw, rosters, ledger_id),
+        is_missing_bodies=is_missing_bodies,
+    )
+
+
+def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
+    """Check a receipt of an entry, and return the entry's place and the cosigners.
+
+    Raises `VerificationError` or `Malformed` for a false receipt.
+    """
+    note = parse_note(parse_proof(receipt).checkpoint)
+    origin = parse_origin(checkpoint_in(receipt).origin)
+    proof, _, checkpoint = check_receipt(receipt, entry_id, cards.log(origin))
+    place = ProvenPlace(
+        receipt=receipt,
+        index=proof.index,
+        checkpoint=checkpoint,
+        is_certified=cards.is_certified(note, origin),
+        cosigned=(),
+        missing=(),
+    )
+    return _with_cosigners(place, cards.cosigners(note, origin), cards)
+
+
+def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> Procedure[ProvenPlace]:
+    """Check a receipt that the node of ``agency`` has just given; return the entry's place in the log.
+
+    The receipt is for the era in which the entry stands. The key of an era that is over may be stolen, so its
+    receipt counts only if it is certified, or if a later era keeps the entry. Raises `VerificationError` or
+    `Malformed` for a false receipt.
+    """
+    place = judge_receipt(receipt, entry_id, cards)
+    if place.origin.agency != agency:
+        raise VerificationError("it is of the log {origin}", place.checkpoint.origin)
+    if place.is_certified or cards.logs_of(agency)[-1].name == place.checkpoint.origin:
+        return place
+    for later in cards.eras_keeping(place.origin, place.index):
+        if (yield from _is_kept(place, later)):
+            return place
+    raise VerificationError("it is of {origin}, and no later era keeps the entry", place.checkpoint.origin)
+
+
+def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
+    """Fetch the newest receipt of an entry from the node, and return what the receipt proves.
+
+    Raises `ProblemAnswer` (404) if the node does not have the entry, and `VerificationError` for a false
+    receipt.
+    """
+    return (
+        yield from certify_by_repair(
+            judge_receipt((yield from fetch_receipt(entry_id)), entry_id, cards), cards
+        )
+    )
+
+
+def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace]:
+    """Return an entry's place as certified if a later repair of the log kept the entry and is certified."""
+    if place.is_certified:
+        return place
+    for later in cards.eras_keeping(place.origin, place.index):
+        assert later.opening_id is not None
+        with suppress(ProblemAnswer, Malformed, VerificationError):
+            opening = yield from fetch_place(later.opening_id, cards)
+            if opening.is_certified and (yield from _is_kept(place, later)):
+                return replace(_with_cosigners(place, opening.cosigned, cards), is_certified=True)
+    return place
+
+
+def _is_kept(place: ProvenPlace, later: EraKeys) -> Procedure[bool | None]:
+    """Return whether the node proves that a place lies in the history that a later era continues."""
+    assert later.kept is not None
+    kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
+    return (yield from is_one_history(place.checkpoint, kept))
+
+
+def is_one_history(*pair: Checkpoint) -> Procedure[bool | None]:
+    """Return whether the node proves that one checkpoint continues the other; None without a proof.
+
+    Both checkpoints belong to the same era, but may belong to different branches.
+    """
+    old, new = sorted(pair, key=lambda checkpoint: checkpoint.size)
+    if old.size == new.size:
+        return old.root == new.root
+    answers = [(yield from _continues(old, new, ""))]
+    if not answers[0]:
+        for branch in (yield from _branches(parse_origin(new.origin))):
+            answers.append((yield from _continues(old, new, branch)))
+    return True if True in answers else False if False in answers else None
+
+
+def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool | None]:
+    """Return whether the node proves that ``new`` extends ``old`` on a branch; None without a proof."""
+    try:
+        proof = yield from fetch_consistency(parse_origin(new.origin), old.size, new.size, branch)
+    except (Malformed, VerificationError):
+        return None
+    try:
+        check_consistency(old.size, new.size, proof, old.root, new.root)
+    except VerificationError:
+        return False
+    return True
+
+
+def _branches(origin: Origin) -> Procedure[list[str]]:
+    """Fetch the names of a forked log's further branches; an empty list after a refusal or a bad answer."""
+    try:
+        return (yield from fetch_branches(origin))
+    except (ProblemAnswer, Malformed):
+        return []
+
+
+def _with_cosigners(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
+    """Return the place with the agencies that have cosigned, and with the missing agencies."""
+    missing = tuple(name for name in cards.roster.agencies if name not in names)
+    return replace(place, cosigned=names, missing=missing)
