@@ -29,6 +29,7 @@ NewsCode: TypeAlias = Literal[
     "family.not_fetched",
     "log.new_era",
     "node.behind",
+    "node.moved",
     "node.not_asked",
     "node.restored",
     "node.unrecorded",
@@ -66,7 +67,7 @@ class News:
     names: tuple[str, ...] = field(default=(), repr=False)
     """The names of ``pupils``. They are left out of ``repr``, so that they reach no log file."""
     found: str = ""
-    """What the node shows: the origin of a log, a day, or a time in UTC."""
+    """What the node shows: the origin of a log, an address, a day, or a time in UTC."""
     expected: str = ""
     """What this computer has instead of ``found``."""
     rule: str = ""

@@ -6,10 +6,13 @@ machine or on separate machines:
   registrar.
 - ``agency sign`` signs the draft, on the machine with the root key.
 - ``agency post`` sends the signed card to the node.
+
+With the root key at hand, ``agency card --root-key`` does all three.
 """
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -43,9 +46,21 @@ from cli.terminal.prompts import ask_new_passphrase, take_passphrase
 from ledger.governance.events import Card
 from ledger.origin import Place
 from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
-from node.admin.cards import CardChanges, apply_card, plan_card, post_entry_file, read_card_draft, sign_card
+from node.admin.cards import (
+    CardChanges,
+    PostedEntry,
+    apply_card,
+    moved_config,
+    plan_card,
+    post_entry,
+    post_entry_file,
+    read_card_draft,
+    sign_card,
+)
+from node.admin.install import HOME
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
-from node.directory.config import load_config
+from node.directory.config import Config, load_config
+from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
@@ -150,7 +165,11 @@ def passphrase(
     )
 
 
-@command("card", "pledger agency card --rotate witness --rotate node -o card.draft")
+@command(
+    "card",
+    "pledger agency card --url https://new.example --root-key /media/stick/root.key",
+    "pledger agency card --rotate witness --rotate node -o card.draft",
+)
 @click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to replace.")
 @click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of one more registrar.")
 @click.option(
@@ -162,30 +181,56 @@ def passphrase(
     help="Cancel the grants that the removed registrars made from this place on.",
 )
 @click.option("--url", "urls", multiple=True, help="The node's new URL.")
-@click.option("-o", "target", required=True, type=FILE, help="The draft, for `pledger agency sign`.")
+@click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
+@click.option("-o", "target", type=FILE, help="The draft, for `pledger agency sign`.")
+@click.option(
+    "--root-key",
+    "key_file",
+    type=EXISTING_FILE,
+    help="Sign the card with this key and post it, without a draft.",
+)
 @directory_option
 @passphrase_option
+@root_passphrase_option
 def card(
     rotate: Sequence[str],
     add: Sequence[bytes],
     drop: Sequence[bytes],
     void_from: Place | None,
     urls: Sequence[str],
-    target: Path,
+    listen: str | None,
+    target: Path | None,
+    key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
 ) -> None:
     """Draft the agency's next card, and put the new keys that it names into the key files.
 
     The keys in force stay in the files, so nothing changes until the card is in the log.
     """
+    ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
+    if (target is None) == (key_file is None):
+        raise Usage("give either --root-key FILE, to sign and post the card now, or -o FILE for a draft")
+    if key_file and ours:
+        raise Usage(
+            "the node has to read its new keys before the card is posted: give -o FILE, not --root-key"
+        )
+    if listen and not (urls and key_file):
+        raise Usage("give --listen only with --url and --root-key; otherwise write it into node.toml")
     config = load_config(directory)
     plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=void_from, urls=urls))
-    replace_file(
-        target, apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file)), mode=PUBLIC_MODE
-    )
+    if urls:
+        moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
+    root = unlock_root_key(key_file, root_passphrase_file) if key_file else None
+    draft = apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file))
     following = plan.draft.card
-    ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
+    if root is not None:
+        posted = post_entry(config, sign_card(plan.draft, root, now()), listen=listen)
+        _show_posted(config, posted, _card_table(plan.before, following))
+        return
+    assert target is not None
+    replace_file(target, draft, mode=PUBLIC_MODE)
     output.show(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
@@ -226,15 +271,34 @@ def sign(
 def post(entry_file: Path, url: str | None, directory: Path) -> None:
     """Send an entry that the root key signed to the node, which appends it to the log."""
     config = load_config(directory)
-    entry, index = post_entry_file(config, entry_file, url)
-    output.show(
-        {"entry_id": entry.header.entry_id.hex(), "index": index},
-        f"sequenced at index {index} of the log of {config.agency}; it applies from now on",
-        f"  next: pledger node doctor --dir {directory}",
-    )
+    _show_posted(config, post_entry_file(config, entry_file, url))
 
 
 COMMANDS = [group("agency", "Make an agency, and issue its cards.", new, card, sign, post, passphrase)]
+
+
+def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
+    """Print where the log has an entry, what a new address means for everybody, and what to type next."""
+    output.show(
+        {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
+        f"sequenced at index {posted.index} of the log of {config.agency}; it applies from now on",
+        *tables,
+        *(_move_lines(config, posted.new_url) if posted.new_url else ()),
+        f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
+    )
+
+
+def _move_lines(config: Config, url: str) -> Iterator[str]:
+    yield f"  the address is now {url}, also in node.toml"
+    if len(load_rosters(config)[0][-1].agencies) > 1:
+        yield "  the node tells the other agencies, and staff learn it from them"
+    else:
+        yield f"  if the old address is dead, each member of staff types: pledger join {url}"
+    yield "  slips, links and awards made so far have the old address: keep it working, or hand out new ones"
+    if config.directory.match(f"{HOME}/{config.agency}"):
+        yield f"  next: systemctl restart pledger@{config.agency}"
+    else:
+        yield f"  next: stop the node, then: pledger node run --dir {shlex.quote(str(config.directory))}"
 
 
 def _card_table(before: Card | None, following: Card) -> Table:

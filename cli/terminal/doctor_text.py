@@ -44,6 +44,7 @@ DOCTOR = {
     "busy": Sentence("another process is in the way: {detail}"),
     "forked": Sentence("the log has forked, and nothing is lost: {detail}"),
     "address": Sentence("an address does not lead to its node: {detail}"),
+    "new_address": Sentence("these agencies do not fetch this node's log from its new address: {detail}"),
     "certificate": Sentence("this node's certificate has to be renewed: {detail}"),
     "waits": Sentence(
         "the node records nothing until enough other agencies have said how much of its log they have; no "
@@ -126,6 +127,10 @@ DOCTOR_DO = {
     "address": Sentence(
         "correct the URL in node.toml, or have the web server in front of that node fixed; the nodes "
         "themselves may be running. Then: pledger node doctor --dir {dir}"
+    ),
+    "new_address": Sentence(
+        "check that the address works from outside. If it does, their operators write this line under "
+        "[peers] in node.toml, and restart their nodes: {command}"
     ),
     "certificate": Sentence(
         "renew it and let the web server read it (certbot renew, then nginx -s reload); then: "

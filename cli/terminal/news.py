@@ -68,6 +68,10 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "a restore from an older backup the operator opens a new era: pledger repair open "
         "--reason restored"
     ),
+    "node.moved": Sentence(
+        "this workspace now uses {url} instead of {former}: the agency has signed that address for its node. "
+        "Slips that were printed with another address may no longer open"
+    ),
     "node.not_asked": Sentence("the node could not be asked: {reason}"),
     "node.restored": Sentence(
         "the node was restored on {day}: what you have signed for families was sent again"
@@ -126,8 +130,8 @@ def news_text(news: News) -> str:
     values: dict[str, Any] = {
         **dict.fromkeys(("count", "records", "pupils"), news.count),
         **dict.fromkeys(("detail", "problem", "reason"), detail),
-        **dict.fromkeys(("origin", "shown", "day", "there"), news.found),
-        **dict.fromkeys(("known", "here"), news.expected),
+        **dict.fromkeys(("origin", "shown", "day", "there", "url"), news.found),
+        **dict.fromkeys(("known", "here", "former"), news.expected),
         "entry": news.entry[:16],
         "names": ", ".join(news.names),
         "days": DAYS_HIDDEN,

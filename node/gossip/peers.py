@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ledger.errors import LedgerError
+from ledger.governance.events import Card
 from node.directory.config import Config, is_url
 from node.directory.rosters import Rosters
 from node.own_log.own_log import OwnLog
@@ -42,6 +43,10 @@ class Peers:
         """For each agency that did not say what it holds of this log: the last error."""
         self.outages: Mapping[str, Outage] = {}
         """The agencies that have answered at none of their addresses when they were last asked."""
+        self.unaware: tuple[str, ...] = ()
+        """The agencies that answer, but do not fetch the card with this node's new address."""
+        self._offered: Mapping[str, Card] = {}
+        """For each agency, the newest card that it has handed over. Only the addresses are used."""
 
     def note_start(self, now_ms: int) -> None:
         """Note the time at which this node begins to ask the others."""
@@ -76,6 +81,17 @@ class Peers:
             if before.get(url) != detail:
                 jsonlog.event("address.other", level=logging.WARNING, agency=agency, url=url, detail=detail)
 
+    def note_unaware(self, agencies: tuple[str, ...]) -> None:
+        """Store the value of ``unaware``."""
+        self.unaware = agencies
+
+    def note_offered(self, agency: str, card: Card) -> bool:
+        """Keep a card that the agency's root key has signed, if no known card is as new; return whether."""
+        is_news = all(card.rank > known.rank for known in self._cards(agency))
+        if is_news:
+            self._offered = {**self._offered, agency: card}
+        return is_news
+
     @property
     def own_addresses(self) -> tuple[str, ...]:
         """Addresses of this node: the address in the configuration, then the addresses on the card."""
@@ -88,11 +104,18 @@ class Peers:
         The roster's address stays as the last resort. While a long log is copied, the stored card may be
         outdated.
         """
-        replica = self._replicas.newest_replica(agency)
-        card = replica.state.authority.card if replica else None
-        named = self._rosters[-1].urls.get(agency, "")
-        urls = (*self._config.peers.get(agency, ()), *(card.card.urls if card else ()), named)
+        on_cards = (url for card in self._cards(agency) for url in card.urls)
+        urls = (*self._config.peers.get(agency, ()), *on_cards, self._rosters[-1].urls.get(agency, ""))
         return tuple(dict.fromkeys(filter(is_url, urls)))
+
+    def _cards(self, agency: str) -> list[Card]:
+        """Return the card that an agency has offered, while that is newer, then the card in its log."""
+        replica, offered = self._replicas.newest_replica(agency), self._offered.get(agency)
+        placed = replica.state.authority.card if replica else None
+        stored = [placed.card] if placed else []
+        if offered and all(offered.rank > card.rank for card in stored):
+            return [offered, *stored]
+        return stored
 
     def node_key(self, agency: str) -> bytes | None:
         """Return the key with which an agency's node signs its requests.

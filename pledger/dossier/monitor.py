@@ -50,7 +50,7 @@ class Observation:
     weight: Weight
     code: str
     """The code of a change, a rule, or one of rewrite, removed, rival, false, unanswered, behind, silent,
-    note."""
+    address, note."""
     text: str
 
 
@@ -60,6 +60,8 @@ class Round:
 
     observations: list[Observation] = field(default_factory=list)
     asked: set[str] = field(default_factory=set)
+    unanswered: dict[str, str] = field(default_factory=dict)
+    """Addresses without an answer, each with the text that says so."""
     answered: set[str] = field(default_factory=set)
     """Addresses of the nodes whose files were taken."""
     confirmed: set[LogPath] = field(default_factory=set)
@@ -83,6 +85,8 @@ class Monitor:
         self._connect = connect
         self._silent_hours = silent_hours
         self._progress = progress
+        self._first_urls = [invitation.url]
+        """The addresses of the invitation's node, the newest first."""
         self._copy = VerifiedCopy(folder, progress)
 
     def run_round(self, hour: int, chance: Random) -> Round:
@@ -102,20 +106,36 @@ class Monitor:
         if before is None:
             self._take(self._invitation.url, found, self._invitation.check_rosters)
         else:
-            self._ask([self._invitation.url], found)
+            moves = (
+                log.urls
+                for log in before.logs.values()
+                if self._invitation.url.rstrip("/") in log.former_urls
+            )
+            self._first_urls = [*next(moves, ()), self._invitation.url]
+            self._ask(self._first_urls, found)
         rosters = self._invitation.read_rosters(self._copy.source)
         known = before or self._copy.verify(rosters, None)
         agencies = list(rosters[-1].agencies)
         for agency in chance.sample(agencies, min(NODES_MAX, len(agencies))):
             self._ask(_addresses(agency, known, rosters[-1]), found)
-        rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
-        after = self._copy.verify(rosters, known)
+        rosters, after = self._verify(known)
+        if moved := _moved_agencies(known, after):
+            for agency, urls in moved.items():
+                text = Sentence("{agency} has a new address: {urls}", agency, ", ".join(urls))
+                found.observations.append(Observation("news", "address", text))
+                self._ask(urls, found)
+            rosters, after = self._verify(after)
+        found.observations += _silent_nodes(found, after)
         found.observations += self._losses(rosters, found)
         found.observations += _verified_news(before, after, rosters)
         found.observations += self._stalled_logs(after, rosters[-1], found, hour)
         found.observations = list(dict.fromkeys(found.observations))
         found.entries = sum(log.counts.entries for log in after.logs.values())
         return found
+
+    def _verify(self, known: Verified) -> tuple[list[Roster], Verified]:
+        rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
+        return rosters, self._copy.verify(rosters, known)
 
     def _ask(self, urls: Sequence[str], found: Round) -> None:
         """Take the files of a node at the first of its addresses that answers, unless that was done."""
@@ -129,7 +149,7 @@ class Monitor:
                 except VerificationError as error:
                     found.observations.append(Observation("alarm", "false", _about(url, error)))
                 except LedgerError as error:
-                    found.observations.append(Observation("doubt", "unanswered", _about(url, error)))
+                    found.unanswered[url] = _about(url, error)
             if url in found.answered:
                 return
 
@@ -137,7 +157,7 @@ class Monitor:
         found.asked.add(url)
         with self._connect(url) as source:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
-            if url != self._invitation.url:
+            if url not in self._first_urls:
                 source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)
             result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
         found.answered.add(url)
@@ -193,6 +213,26 @@ def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:
     """Return the addresses of an agency's node: first from the card, then from the roster."""
     on_card = verified.logs[agency].urls if agency in verified.logs else ()
     return list(dict.fromkeys(filter(None, (*on_card, roster.urls.get(agency)))))
+
+
+def _moved_agencies(before: Verified, after: Verified) -> dict[str, tuple[str, ...]]:
+    """Return the new addresses of the agencies whose cards have changed them."""
+    return {
+        agency: log.urls
+        for agency, log in after.logs.items()
+        if agency in before.logs and log.urls and log.urls != before.logs[agency].urls
+    }
+
+
+def _silent_nodes(found: Round, verified: Verified) -> Iterator[Observation]:
+    """Yield a doubt for each address without an answer, unless an agency has left it and none uses it."""
+    logs = verified.logs.values()
+    left = {url for log in logs for url in log.former_urls} - {
+        url.rstrip("/") for log in logs for url in log.urls
+    }
+    for url, text in found.unanswered.items():
+        if url.rstrip("/") not in left:
+            yield Observation("doubt", "unanswered", text)
 
 
 def _about(url: str, error: LedgerError) -> str:

@@ -58,6 +58,8 @@ class VerifiedLog:
     counts: LogCounts
     urls: tuple[str, ...]
     """The addresses on the agency's card."""
+    former_urls: tuple[str, ...] = ()
+    """The addresses on earlier cards that the agency has left for ``urls``, without a final slash."""
 
     @property
     def path(self) -> LogPath:
@@ -222,8 +224,19 @@ class VerifiedCopy:
 
 def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> VerifiedLog:
     card = state.authority.card
+    urls = card.card.urls if card else ()
+    former = {
+        url.rstrip("/")
+        for placed in state.authority.cards
+        for url in placed.card.urls
+        if urls and url not in urls
+    }
     return VerifiedLog(
-        branch=branch, bookmark=bookmark_of(state), counts=counts, urls=card.card.urls if card else ()
+        branch=branch,
+        bookmark=bookmark_of(state),
+        counts=counts,
+        urls=urls,
+        former_urls=tuple(sorted(former)),
     )
 
 

@@ -28,6 +28,7 @@ from pledger.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, de
 from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
 
 BRANCHES_PATH = "/v1/branches"
+CARD_PATH = "/v1/card"
 BRANCHES_LISTED_MAX = 64
 """Most names that are read from an answer. A node copies at most eight branches."""
 _NAME_BYTES = 32
@@ -115,6 +116,11 @@ def fetch_cards() -> Procedure[tuple[bytes, bool]]:
     response = yield Request(method="GET", path="/v1/cards", media_type=MSGPACK)
     check_answer(response)
     return response.body, response.headers.get(BODIES) == BODIES_MISSING
+
+
+def post_card(card_entries: bytes) -> Procedure[None]:
+    """Offer a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
+    check_answer((yield Request(method="POST", path=CARD_PATH, body=card_entries, media_type=TEXT)))
 
 
 def fetch_json(path: str) -> Procedure[dict[str, Any]]:

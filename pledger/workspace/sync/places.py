@@ -62,6 +62,8 @@ class ProvenPlace:
 class Cards:
     """The agencies' cards that a node shows, checked with the root keys in the rosters."""
 
+    raw: bytes
+    """The file of card entries that the node has shown."""
     roster: Roster
     """The newest known version."""
     newest: Mapping[str, Card]
@@ -124,12 +126,17 @@ class Cards:
 def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
     """Fetch the agencies' cards of keys from a node, and check them with all known ``rosters``."""
     raw, is_missing_bodies = yield from fetch_cards()
+    return replace(parse_cards(raw, rosters, ledger_id), is_missing_bodies=is_missing_bodies)
+
+
+def parse_cards(raw: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Cards:
+    """Check a file of card entries with all known ``rosters``; raise as `parse_card_entries` does."""
     newest = parse_card_entries(raw, rosters[-1], ledger_id)
     return Cards(
+        raw=raw,
         roster=rosters[-1],
         newest={name: entry.card for name, entry in newest.items()},
         eras=parse_era_keys(raw, rosters, ledger_id),
-        is_missing_bodies=is_missing_bodies,
     )
 
 

@@ -1,0 +1,128 @@
+"""Tells the other nodes that this agency has a new address, and learns theirs.
+
+The address stands on a card in the agency's log, and nodes fetch that log from the old address. So a node
+that has moved hands its card to each node that lacks the move. The receiver believes the root key, not the
+sender, and takes nothing from the card but an address to try. Keys still come only from the log.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from itertools import pairwise
+
+from ledger.errors import LedgerError
+from ledger.governance.authorization import PlacedCard
+from ledger.governance.quorum import format_card_entries, parse_card_entries
+from ledger.origin import Place, parse_origin
+from node.directory.rosters import Rosters
+from node.gossip.log_pulls import LogPulls
+from node.gossip.peer_client import PeerClient
+from node.gossip.peers import Peers
+from node.gossip.pull_schedule import Backoff, loop_time
+from node.own_log.own_log import OwnLog
+from node.store.log_stores import LogStores
+from node.turns import RunInDbThread
+from pledger.base import jsonlog
+from pledger.protocol.environment import Environment
+from pledger.protocol.messages import Unreachable
+from pledger.protocol.procedures import fetch_head_list, post_card
+
+LOOK_S = 1.0
+"""Seconds between two looks at the own cards."""
+PAUSE_MAX_S = 60.0
+"""Longest pause for an agency. The questions never end, because a restored node forgets the address."""
+ANSWER_S = 10.0
+"""Seconds to wait for an agency. A silent node must not hold up the round."""
+OFFERS_MIN = 4
+"""Offers after which an agency that still lacks the move is reported: a quarter of a minute at first."""
+
+
+class AddressExchange:
+    """Offers the own card to the agencies that lack the move, and takes the cards that they offer."""
+
+    def __init__(
+        self,
+        rosters: Rosters,
+        stores: LogStores,
+        own: OwnLog,
+        peers: Peers,
+        *,
+        client: PeerClient,
+        pulls: LogPulls,
+        env: Environment,
+    ) -> None:
+        """Prepare the exchange. Nothing is offered before `run`."""
+        self._rosters = rosters
+        self._stores = stores
+        self._own = own
+        self._peers = peers
+        self._client = client
+        self._pulls = pulls
+        self._env = env
+        self._backoff: Backoff[tuple[str, Place]] = Backoff(env.random, base_s=2.0, pause_max_s=PAUSE_MAX_S)
+        """The pause for each agency and move."""
+        self._offers: dict[tuple[str, Place], int] = {}
+        """For each agency and move, how often in a row the agency has lacked the move."""
+        self._faults: dict[str, jsonlog.LastingFault] = {}
+
+    async def take(self, raw: bytes, run: RunInDbThread) -> None:
+        """Try the addresses on an offered card, if it is news; raise as `parse_card_entries` does."""
+        cards = await run(parse_card_entries, raw, self._rosters[-1], self._rosters.ledger_id)
+        for agency, signed in cards.items():
+            if agency in self._rosters.others and self._peers.note_offered(agency, signed.card):
+                jsonlog.event("address.offered", agency=agency, urls=list(signed.card.urls))
+                self._client.backoff.clear(agency)
+                await self._pulls.fetch(parse_origin(signed.card.origin))
+
+    async def run(self) -> None:
+        """Offer the own card to the agencies that are due, without end, once this agency has moved."""
+        while True:
+            await asyncio.sleep(LOOK_S)
+            cards = self._own.sequencer.state.authority.cards
+            if (move := _last_move(cards)) is None:
+                continue
+            due = [name for name in self._rosters.others if self._backoff.due_at((name, move)) <= loop_time()]
+            await asyncio.gather(*(self._offer_in_time(name, move, cards[-1]) for name in due))
+            unaware = (
+                name for name in self._rosters.others if self._offers.get((name, move), 0) >= OFFERS_MIN
+            )
+            self._peers.note_unaware(tuple(unaware))
+
+    async def _offer_in_time(self, agency: str, move: Place, newest: PlacedCard) -> None:
+        self._backoff.fail((agency, move), loop_time())
+        fault = self._faults.setdefault(agency, jsonlog.LastingFault("address.not_offered"))
+        try:
+            await asyncio.wait_for(self._offer(agency, move, newest), ANSWER_S)
+            fault.note(None)
+        except TimeoutError:
+            fault.note(Unreachable("{agency} did not answer within {seconds} s", agency, f"{ANSWER_S:.0f}"))
+        except LedgerError as error:
+            fault.note(error)
+
+    async def _offer(self, agency: str, move: Place, newest: PlacedCard) -> None:
+        """Hand the ``newest`` card to an agency, unless its copy of the own log goes beyond the ``move``."""
+        if await self._fetch_end(agency) > move:
+            self._offers.pop((agency, move), None)
+            return
+        self._offers[agency, move] = self._offers.get((agency, move), 0) + 1
+        raw = await self._env.run_in_db_thread(self._card_entry, newest)
+        await self._client.drive(agency, lambda: post_card(raw))
+
+    async def _fetch_end(self, agency: str) -> Place:
+        """Return the place of the first leaf of the own log that an agency lacks."""
+        heads = await self._client.drive(agency, lambda: fetch_head_list(None, 0))
+        assert heads is not None, "only who names a digest hears that nothing is new"
+        rows = (row for row in heads.rows if row.agency == self._own.origin.agency and row.size)
+        return max((Place(row.era, row.size) for row in rows), default=Place(1, 0))
+
+    def _card_entry(self, placed: PlacedCard) -> bytes:
+        leaf = self._stores.histories.leaf(self._own.origin, placed.place)
+        assert leaf is not None, "the card stands in the own log"
+        return format_card_entries([leaf.entry])
+
+
+def _last_move(cards: Sequence[PlacedCard]) -> Place | None:
+    """Return the place of the last card that has changed the addresses, or None."""
+    moves = (after.place for before, after in pairwise(cards) if after.card.urls != before.card.urls)
+    return max(moves, default=None)

@@ -1,0 +1,116 @@
+"""Finds the agency's node at a new address, by the newest card that the agency's root key has signed.
+
+The workspace keeps the cards that its node has shown last. They name the other agencies' nodes, which can be
+asked for a newer card. No node is trusted: a liar can only withhold a card.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable
+
+from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.governance.events import Card
+from ledger.origin import parse_origin
+from pledger.client.http_client import HttpClient
+from pledger.protocol.environment import CancelSwitch
+from pledger.workspace.store.database import read_note, reading, write_note, writing
+from pledger.workspace.store.folder import WorkspaceFolder
+from pledger.workspace.sync.places import Cards, parse_cards, read_cards
+
+ASKED_MAX = 3
+"""Most agencies that a search asks. They are chosen by chance, so that a liar only delays the move."""
+ANSWER_S = 4.0
+"""Seconds to wait for each node. Without a network a search takes this long for each agency."""
+PAUSE_S = 600
+"""Seconds after a search in which other commands do not search, so that offline work stays quick."""
+_CARDS, _SEARCHED = "cards", "searched"
+
+
+def keep_cards(workspace: WorkspaceFolder, cards: Cards) -> None:
+    """Store the cards that the agency's node has shown."""
+    if _note(workspace, _CARDS) != cards.raw.hex():
+        with writing(workspace.database_path) as database:
+            write_note(database, _CARDS, cards.raw.hex())
+
+
+def start_search(workspace: WorkspaceFolder, now_s: int) -> bool:
+    """Return whether the pause since the last search is over, and if so begin the next pause."""
+    if 0 <= now_s - int(_note(workspace, _SEARCHED) or 0) < PAUSE_S:
+        return False
+    with writing(workspace.database_path) as database:
+        write_note(database, _SEARCHED, str(now_s))
+    return True
+
+
+def find_silent_node(workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | None:
+    """Return another address at which the agency's node answers, or None. Stores nothing."""
+    kept, own = _kept_cards(workspace), workspace.settings.agency
+    urls = {
+        **workspace.rosters()[-1].urls,
+        **{name: card.urls[0] for name, card in kept.items() if card.urls},
+    }
+    others = [url for name, url in urls.items() if name != own]
+    asked = random.sample(others, min(ASKED_MAX, len(others)))
+    cards = [kept.get(own), *(_own_card_at(url, workspace, cancel) for url in asked)]
+    newest = max(filter(None, cards), key=lambda card: card.rank, default=None)
+    return _find_on(newest, workspace, cancel) if newest else None
+
+
+def find_moved_node(workspace: WorkspaceFolder, card: Card, cancel: CancelSwitch) -> str | None:
+    """Return the address on a new ``card``, if the agency has left the workspace's address; else None.
+
+    An address that the agency has not signed before was chosen by a person, and stays while it answers.
+    """
+    own, url = workspace.settings.agency, workspace.settings.url
+    if card.rank <= _known_rank(workspace) or _is_among(url, card.urls):
+        return None
+    kept = _kept_cards(workspace).get(own)
+    signed = kept.urls if kept else [workspace.rosters()[-1].urls.get(own, "")]
+    return _find_on(card, workspace, cancel) if _is_among(url, signed) else None
+
+
+def _find_on(card: Card, workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | None:
+    """Return the first new address on a card at which a node shows that card, or a newer one."""
+    if card.rank < _known_rank(workspace):
+        return None  # a stranger may own the old address by now
+    for url in card.urls:
+        if not _is_among(url, [workspace.settings.url]):
+            shown = _own_card_at(url, workspace, cancel)
+            if shown is not None and shown.rank >= card.rank:
+                return url
+    return None
+
+
+def _own_card_at(url: str, workspace: WorkspaceFolder, cancel: CancelSwitch) -> Card | None:
+    """Return the card of the workspace's agency that a node shows; None without a valid answer."""
+    rosters = workspace.rosters()
+    try:
+        with HttpClient(url, ANSWER_S, cancel=cancel) as client:
+            return client.run(read_cards(rosters, workspace.ledger_id)).newest.get(workspace.settings.agency)
+    except LedgerError:
+        return None  # the command reports that the own node is silent
+
+
+def _kept_cards(workspace: WorkspaceFolder) -> dict[str, Card]:
+    """Return the newest card of each agency that `keep_cards` has stored. All is checked again."""
+    rosters = workspace.rosters()
+    try:
+        raw = bytes.fromhex(_note(workspace, _CARDS))
+        return dict(parse_cards(raw, rosters, workspace.ledger_id).newest)
+    except (ValueError, Malformed, VerificationError):
+        return {}  # none yet, or damaged: the roster has addresses too, and the node's next answer mends it
+
+
+def _known_rank(workspace: WorkspaceFolder) -> tuple[int, int]:
+    target = workspace.target()
+    return parse_origin(target.log.name).era, target.card
+
+
+def _is_among(url: str, urls: Iterable[str]) -> bool:
+    return any(url.rstrip("/") == other.rstrip("/") for other in urls)
+
+
+def _note(workspace: WorkspaceFolder, name: str) -> str:
+    with reading(workspace.database_path) as database:
+        return read_note(database, name)
