@@ -40,6 +40,8 @@ class SimulatedNetwork:
         self.machines: dict[str, ServingMachine] = {}
         self.routes: dict[tuple[str, str], str] = {}
         """The machine that answers, by sender and address, if it is not the machine of that name."""
+        self.moved: dict[str, str] = {}
+        """The machine at each new address. Other machines find nobody at its old address."""
         self.blocked: set[tuple[str, str]] = set()
         """(sender, receiver): nothing passes in this direction."""
         self.severed: set[tuple[str, str]] = set()
@@ -71,7 +73,10 @@ class SimulatedNetwork:
     async def carry(self, sender: str, url: str, request: Request) -> Response:
         """Carry one request and its answer; raise `Unreachable` where either does not arrive."""
         address, request = url.removeprefix(SCHEME), replace(request, address=sender)
-        receiver = self.routes.get((sender, address), address)
+        if address in self.moved.values() and sender in self.machines:
+            await asyncio.sleep(self._random.uniform(0.01, 2.0))
+            raise Unreachable(f"no answer from {url}: the address is dead")
+        receiver = self.routes.get((sender, address), self.moved.get(address, address))
         self.asked[sender, receiver] = self.asked.get((sender, receiver), 0) + 1
         await self._pass(sender, receiver, request)
         response = await self._ask(receiver, request)

@@ -29,6 +29,7 @@ FAULTS = {
     "changes": 0.12,
     "files": 0.12,
     "unreachable": 0.4,
+    "moves": 0.15,
 }
 """The classes of fault, each with the share of seeds that have it.
 
