@@ -257,7 +257,7 @@ def test_a_refused_entry_that_is_named_goes_again_alone(enrolled: Computer, scri
     enrolled.type("outbox", "send", "--again", first.entry_id.hex()[:8])
     assert [submission.entry.header.entry_id for submission in node.got] == [first.entry_id]
     assert [entry.state for entry in enrolled.entries()] == ["accepted", "refused"]
-    script("accept")
+    script("accept").shows_cards = True
     enrolled.type("outbox", "send", "--again")
     assert [entry.state for entry in enrolled.entries()] == ["accepted", "accepted"]
 
