@@ -24,6 +24,7 @@ from node.own_log.own_log import OwnLog
 from node.store.log_stores import LogStores
 from node.turns import RunInDbThread
 from pledger.base import jsonlog
+from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_head_list, post_card
@@ -93,7 +94,9 @@ class AddressExchange:
         self._backoff.fail((agency, move), loop_time())
         fault = self._faults.setdefault(agency, jsonlog.LastingFault("address.not_offered"))
         try:
-            await asyncio.wait_for(self._offer(agency, move, newest), ANSWER_S)
+            async with asyncio.timeout(ANSWER_S):
+                with contained("peer"):
+                    await self._offer(agency, move, newest)
             fault.note(None)
         except TimeoutError:
             fault.note(Unreachable("{agency} did not answer within {seconds} s", agency, f"{ANSWER_S:.0f}"))

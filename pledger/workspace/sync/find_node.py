@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.events import Card
 from ledger.origin import parse_origin
+from pledger.base.failures import contained
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import CancelSwitch
 from pledger.workspace.store.database import read_note, reading, write_note, writing
@@ -86,7 +87,7 @@ def _own_card_at(url: str, workspace: WorkspaceFolder, cancel: CancelSwitch) -> 
     """Return the card of the workspace's agency that a node shows; None without a valid answer."""
     rosters = workspace.rosters()
     try:
-        with HttpClient(url, ANSWER_S, cancel=cancel) as client:
+        with contained("peer"), HttpClient(url, ANSWER_S, cancel=cancel) as client:
             return client.run(read_cards(rosters, workspace.ledger_id)).newest.get(workspace.settings.agency)
     except LedgerError:
         return None  # the command reports that the own node is silent
