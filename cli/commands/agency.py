@@ -30,6 +30,7 @@ from cli.terminal.agency_prompts import (
     write_entry_file,
 )
 from cli.terminal.answer import Table
+from cli.terminal.node_commands import NodeCommands
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -57,7 +58,6 @@ from node.admin.cards import (
     read_card_draft,
     sign_card,
 )
-from node.admin.install import HOME
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
 from node.directory.config import Config, load_config
 from node.directory.rosters import load_rosters
@@ -295,10 +295,7 @@ def _move_lines(config: Config, url: str) -> Iterator[str]:
     else:
         yield f"  if the old address is dead, each member of staff types: pledger join {url}"
     yield "  slips, links and awards made so far have the old address: keep it working, or hand out new ones"
-    if config.directory.match(f"{HOME}/{config.agency}"):
-        yield f"  next: systemctl restart pledger@{config.agency}"
-    else:
-        yield f"  next: stop the node, then: pledger node run --dir {shlex.quote(str(config.directory))}"
+    yield f"  next: {NodeCommands(config.directory).restart}"
 
 
 def _card_table(before: Card | None, following: Card) -> Table:

@@ -65,8 +65,7 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     "node.behind": Sentence(
         "the node shows {shown}, but the log was in {known} already: it may be an old copy, "
         "or not the agency's node. Its answer is ignored; tell the agency's operator. After "
-        "a restore from an older backup the operator opens a new era: pledger repair open "
-        "--reason restored"
+        "a restore from an older backup the operator opens a new era: pledger repair --reason restored"
     ),
     "node.moved": Sentence(
         "this workspace now uses {url} instead of {former}: the agency has signed that address for its node. "

@@ -60,11 +60,12 @@ class Newcomer:
         """Type a line of README, and return the screen. The comment says what it prints, or when it works."""
         command, _, comment = line.partition(" # ")
         command = re.sub(r"\b[A-Z_]{4,}\b", lambda word: self.known[word[0]], command)
+        expected = int(named[1]) if (named := re.search(r"exit code (\d)", comment)) else 0
         attempts = [shell.type(command)]
         if "after a few seconds" in comment:
-            wait_for(lambda: attempts[-1][0] == 0 or attempts.append(shell.type(command)), command)
+            wait_for(lambda: attempts[-1][0] == expected or attempts.append(shell.type(command)), command)
         code, screen = attempts[-1]
-        assert code == 0, screen
+        assert code == expected, screen
         for word in re.findall("prints .* ([A-Z_]+)$", comment):
-            self.known[word] = re.findall(PRINTED[word.removeprefix("RECOVERY_")], screen)[0]
+            self.known[word] = re.findall(PRINTED[word.rpartition("_")[2]], screen)[0]
         return screen

@@ -31,7 +31,7 @@ def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
 
 
 @pytest.mark.slow
-def test_the_tutorial_leads_to_marks_a_slip_and_a_verdict(tmp_path: Path) -> None:
+def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_path: Path) -> None:
     person, marks = Newcomer(tmp_path / "home", "en"), []
     answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}
     with usual_ports(), terminal(tmp_path, "en", answers, person.secrets) as shell:
@@ -41,6 +41,7 @@ def test_the_tutorial_leads_to_marks_a_slip_and_a_verdict(tmp_path: Path) -> Non
                 screen += person.follow(shell, command)
                 if command == "pledger invite":
                     [person.known["INVITATION"]] = set(re.findall(PRINTED["INVITATION"], screen))
+            print(screen)  # noqa: T201
             for line in "".join(re.findall(r"(?ms)^```text\n(.*?)^```", section)).splitlines():
                 assert line.removesuffix("…") in " ".join(screen.split()), screen
             if "`pledger office`" in section:

@@ -24,6 +24,7 @@ from node.service.agency_files import card_in_force
 from pledger.workspace.store.folder import save_settings
 from tests.docs.guides import read_guide
 from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
+from tests.support.changed_answers import changing_answers, lose
 from tests.support.clerks import RESULTS, Clerk, colleague_of, enrolled_at, other_marks
 from tests.support.operator_commands import ask, founded, say
 from tests.support.ports import free_ports
@@ -191,6 +192,28 @@ def test_a_dead_disk(drill: Drill) -> None:
     shutil.rmtree(drill.server.agency.directory)
     drill.follow_doctor(drill.server, "settings")
     drill.check_mended(era=2)
+
+
+def test_a_lost_answer_before_a_restore(drill: Drill) -> None:
+    clerk = drill.clerks[0]
+    with changing_answers(lose):
+        marks = clerk.file("marks.csv", other_marks(RESULTS, next(drill.subjects)))
+        clerk.type("import", marks, "--yes", code=output.UNREACHABLE)
+    at_rest(drill.nodes)
+    drill.server.systemctl("stop", "pledger@district")
+    shutil.rmtree(drill.server.agency.directory)
+    drill.follow_doctor(drill.server, "settings")
+    drill.check_mended(era=2)
+
+
+def test_a_new_address(drill: Drill) -> None:
+    """The old address is dead once the node has restarted, and nobody tells the clerks."""
+    server, [port] = drill.server, free_ports(1)
+    server.agency = replace(server.agency, port=port)
+    moved = f"--url {server.agency.url} --listen 127.0.0.1:{port} --root-key {drill.folder / 'root.key'}"
+    drill.type(server, f"pledger agency card {moved} --dir {server.agency.directory}")
+    drill.check_mended(era=1)
+    assert {clerk.workspace.settings.url for clerk in drill.clerks} == {server.agency.url}
 
 
 @pytest.mark.parametrize("is_started", [True, False], ids=["started", "not started"])

@@ -312,7 +312,7 @@ def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(distric
     catch_up(district.clerk)
     district.restore(backup)
     said = district.clerk.type("outbox", "send", code=None)
-    assert "pledger repair open --reason restored" in " ".join(said.stderr.split())
+    assert "pledger repair --reason restored" in " ".join(said.stderr.split())
     assert kinds_seen(district.father) == set()
     district.node.stop()
     ask("repair", "open", "--dir", district.agency.directory, "--reason", "restored", "--yes")

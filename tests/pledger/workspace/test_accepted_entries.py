@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,13 +17,12 @@ from ledger.errors import Conflict, VerificationError
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head
 from ledger.tlog.proof import parse_proof
-from pledger.client import http_exchange
-from pledger.protocol.entries import ENTRIES_PATH
-from pledger.protocol.messages import Request, Response, Unreachable
+from pledger.protocol.messages import Response
 from pledger.protocol.procedures import checkpoint_in
 from pledger.workspace.sync import delivery
 from pledger.workspace.sync.places import prove_place
 from tests.support.agencies import Nodes, wait_for
+from tests.support.changed_answers import changing_answers, lose
 from tests.support.clerks import MARK_FIELDS, Clerk, awards, grant
 from tests.support.operator_commands import ask, founded, grant_by_command, say
 from tests.support.pupil_changes import at_work
@@ -74,24 +71,6 @@ def open_era(town: Town) -> None:
     ask("repair", "open", "--dir", town.district.directory, "--reason", "key_lost", "--yes")
     town.running["district"] = town.nodes.serve(town.district, is_vouched=True)
     wait_for(lambda: town.district.status()["is_sequencing"], "the new era")
-
-
-@contextmanager
-def changing_answers(change: Callable[[Response], Response]) -> Iterator[None]:
-    """Change the node's answers to single submissions."""
-    exchange = http_exchange.exchange
-
-    async def changed(session: object, url: str, request: Request) -> Response:
-        response = await exchange(session, url, request)  # type: ignore[arg-type]
-        return change(response) if request.path == ENTRIES_PATH else response
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(http_exchange, "exchange", changed)
-        yield
-
-
-def lose(_: Response) -> Response:
-    raise Unreachable("the answer is lost")
 
 
 def test_a_lost_answer_before_a_new_era_blocks_no_outbox(alone: Town) -> None:
