@@ -280,7 +280,8 @@ def _details(report: Report, findings: Findings, explanation: Sequence[str]) -> 
         yield say("and {count} more problems (--json lists them)", more)
     if findings.consequences:
         yield say("{text} (see --json)", consequences_text(findings))
-        return  # the notes follow from the damage too
+        if not findings.forks:  # the notes follow from the damage too, except those on who cosigned a fork
+            return
     yield from (say("note: {text}", translated(warning)) for warning in report.warnings[:PROBLEMS_SHOWN])
     if (more := len(report.warnings) - PROBLEMS_SHOWN) > 0:
         yield say("and {count} more notes (--json lists them)", more)

@@ -81,6 +81,8 @@ def findings_of(report: Report) -> Findings:
     causes, consequences, seen = list[LogProblem](), list[LogProblem](), set[tuple[str, str]]()
     for problem in sorted(report.problems, key=_gravity):
         topic = _topic(problem)
+        if topic in seen and problem.code in _FORKS:
+            continue  # a second proof of the same fork
         (consequences if topic in seen or damage.explains(problem) else causes).append(problem)
         if topic is not None:
             seen.add(topic)
@@ -114,7 +116,6 @@ class _Damage:
         losses = list(filter(_is_loss, report.problems))
         self._logs = {loss.log for loss in losses}
         self._stages = {(loss.agency, _stage(loss)) for loss in losses}
-        self._outdated = {loss.agency for loss in losses if loss.code == "log.missing" and not loss.file}
         origins = {log.origin for log in report.logs} | (self._logs - {""})
         self._last_era = {
             origin.agency: origin.era for origin in sorted(map(parse_origin, origins), key=attrgetter("era"))
@@ -145,9 +146,12 @@ class _Damage:
             )
 
     def _may_be_repaired(self, fork: LogProblem) -> bool:
-        """Return whether there is a sign of a later era, or of a later roster that could drop the agency."""
+        """Return whether the copy has files of a later era, or lacks a roster that could drop the agency.
+
+        A cosignature by an unknown key hints at a later era too, but anybody can add such a line.
+        """
         has_later_era = self._last_era.get(fork.agency, 0) > parse_origin(fork.log).era
-        return has_later_era or fork.agency in self._outdated or "" in self._logs
+        return has_later_era or "" in self._logs
 
 
 def _stage(problem: LogProblem) -> int:

@@ -219,6 +219,12 @@ def as_caller() -> Iterator[None]:
         yield
 
 
+def give_up_root() -> None:
+    """Make the change of `as_owner` final, so that an intruder into this process cannot become root."""
+    if sys.platform == "linux":
+        os.setresuid(*[os.geteuid()] * 3)
+
+
 def _controlling_ids(folder: Path) -> tuple[int, int]:
     """Return user and group of the nearest existing folder. Another user's link counts as that user's."""
     nearest = next(place for place in (folder, *folder.parents) if place.is_symlink() or place.is_dir())
@@ -246,7 +252,8 @@ def _as_user(user: int, group: int) -> Iterator[None]:
             _become(user, group, _groups_of(user, group))
             yield
         finally:
-            _become(*before)
+            if has_root_rights():
+                _become(*before)
             os.environ.update({"HOME": home} if home else {})
     else:
         yield

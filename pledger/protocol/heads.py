@@ -169,12 +169,14 @@ def decode_head_list(data: bytes) -> HeadList:
 def merge(before: HeadList | None, answer: HeadList) -> HeadList:
     """Apply a node's changed rows (size and root of each log) to its known rows; return the full list.
 
-    ``before`` are the heads known before ``answer``, or None. Raise `VerificationError` if the merged rows do
-    not have the digest that ``answer`` names.
+    ``before`` are the heads known before ``answer``, or None. Raise `VerificationError` if the merged rows
+    are too many, or do not have the digest that ``answer`` names.
     """
     if answer.is_whole:
         return answer
     rows = {row.log: row for row in (*(before.rows if before else ()), *answer.rows)}
+    if len(rows) > ROWS_MAX:
+        raise VerificationError("the changes of a head list add up to more than {most} logs", ROWS_MAX)
     merged = tuple(rows[log] for log in sorted(rows))
     if digest_of(answer.roster, merged) != answer.digest:
         raise VerificationError("the changes of a head list do not lead to its digest")

@@ -118,6 +118,20 @@ def test_a_command_that_stays_root_refuses_another_users_link(
     assert f"{link} is a link" in ask(*card, code=output.UNREACHABLE)["text"]
 
 
+def test_a_command_that_stays_root_refuses_another_users_data(server: Path, agency: Agency) -> None:
+    settings = agency.directory / "node.toml"
+    kept = [line for line in settings.read_text().splitlines() if not line.startswith("data =")]
+    settings.write_text("\n".join([f'data = "{server / "etc/data"}"', *kept]))
+    card = ("agency", "card", "--rotate", "witness", "--dir", agency.directory, "-o", server / "card.draft")
+    assert "belongs to another user" in ask(*card, code=output.UNREACHABLE)["text"]
+
+
+@pytest.mark.slow
+def test_a_node_that_root_has_started_cannot_become_root_again(agency: Agency, nodes: Nodes) -> None:
+    status = Path(f"/proc/{nodes.start(agency).process.pid}/status").read_text()
+    assert "\t".join(["Uid:", *[str(NOBODY)] * 4]) in status
+
+
 @pytest.mark.slow
 def test_status_reads_the_folder_as_its_owner(server: Path, agency: Agency) -> None:
     """Root's own reading would leave files of SQLite that the node cannot open."""

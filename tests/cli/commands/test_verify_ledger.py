@@ -159,3 +159,15 @@ def test_an_open_fork_is_the_headline_and_keeps_its_exit_code(tmp_path: Path) ->
     assert "\nFORKED: " in say(*words, "--report", page, code=3)
     assert "<h1>Forked</h1>" in page.read_text("utf-8")
     assert json.loads(say(*words, "--json", code=3))["verdict"] == "incomplete"
+
+
+def test_damage_elsewhere_hides_no_witness_that_cosigned_both_histories(tmp_path: Path) -> None:
+    one, other = pinned([3, 2])
+    for log in (one, other):
+        log.kept = {"checkpoint.certified": log.cosigned(["district", "sport"])}
+    files, ledger = tree(one, other, shared=3), ("--ledger", one.world.ledger_id.hex())
+    whole = say("verify", folder_with(files, tmp_path / "whole"), *ledger, code=3)
+    notes = [line for line in whole.splitlines() if line.startswith("note:") and "sport" in line]
+    damaged = folder_with(files | {"log/centre/1/checkpoint": b""}, tmp_path / "damaged")
+    text = say("verify", damaged, *ledger, "--level", "certified", code=1)
+    assert "may follow from that" in text and notes and all(note in text for note in notes)

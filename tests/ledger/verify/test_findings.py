@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import re
 
 import pytest
@@ -11,7 +12,7 @@ from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level
 from tests.support.forked_logs import reopened
-from tests.support.ledger_files import pinned, repaired, tree
+from tests.support.ledger_files import evidence_of, pinned, repaired, tree
 from tests.support.memory_ledger import Files, MemorySource, World, judged, record
 
 LEDGER_ID, FILES = repaired()
@@ -76,6 +77,20 @@ def test_damage_elsewhere_hides_no_open_fork() -> None:
     one, other = pinned([3, 2])
     found = findings(tree(one, other, shared=3) | {"log/sport/1/checkpoint": b""}, one.world.ledger_id)
     assert [problem.code for problem in found.causes] == ["log.forked", "checkpoint.form"]
+
+
+def test_a_second_proof_of_a_fork_is_no_sign_of_damage() -> None:
+    one, other = pinned([3, 2])
+    files = tree(one, other, shared=3) | {"log/district/1/evidence/0": evidence_of(one, other)}
+    found = findings(files, one.world.ledger_id)
+    assert (found.headline, len(found.forks), found.consequences) == ("forked", 1, [])
+
+
+def test_an_agency_does_not_hide_its_fork_behind_an_unsigned_line() -> None:
+    one, other = pinned([3, 2])
+    files, path = tree(one, other, shared=3), "log/district/1/checkpoint"
+    line = "\N{EM DASH} test/district/witness ".encode() + base64.b64encode(bytes(76)) + b"\n"
+    assert findings(files | {path: files[path] + line}, one.world.ledger_id).headline == "forked"
 
 
 def test_an_agency_does_not_hide_its_invalid_entry_behind_a_damaged_file() -> None:

@@ -51,11 +51,18 @@ def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
     places = {"log_store": '"postgresql://node@db/log"', "key_store": '"postgresql://node@vault:5433/keys"'}
     config = parse_config(toml(**places), Path("/srv/district-7"))
     assert (config.log_database, config.keys_database) == (config.log_store, config.key_store)
+    with_certificate = '"postgresql://db/log?sslmode=verify-full&sslcert=/etc/node.pem&sslkey=/etc/node.key"'
+    assert parse_config(toml(**places | {"log_store": with_certificate}), Path("/srv")).log_store
     assert "give two databases" in refused(toml(**places | {"key_store": ""}))
     for address in (
         "postgresql://node:secret@db/log",
         "postgresql://db/log?password=secret",
         "mysql://db/log",
+        "postgresql://db/log?sslmode=require&sslkey=/tmp/library.so:key",
+        "postgresql://db/log?sslkey=/tmp/library.so%3Akey",
+        "postgresql://db/log?ssl%6bey=/tmp/library.so:key",
+        "postgresql://node?host=@db/log?sslkey=/tmp/library.so:key",
+        "postgresql://db/log?service=mine",
     ):
         assert "goes into ~/.pgpass" in refused(toml(**places | {"log_store": f'"{address}"'}))
 

@@ -11,6 +11,7 @@ from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.events import CARDS_MAX
 from pledger.protocol.heads import (
     DIGESTS_REMEMBERED,
+    ROWS_MAX,
     HeadList,
     HeadListHistory,
     HeadRow,
@@ -141,3 +142,9 @@ def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
     )
     answer = history.answer(None, 0)
     assert answer is not None and len(decode_head_list(answer).rows) == 1000
+
+
+def test_changes_do_not_add_up_without_bound() -> None:
+    rows = [row(f"a{number:05}") for number in range(ROWS_MAX + 1)]
+    with pytest.raises(VerificationError, match="add up"):
+        merge(whole(*rows[:-1]), replace(whole(*rows), is_whole=False, rows=tuple(rows[-1:])))
