@@ -89,7 +89,7 @@ def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str
     """Ask for missing values, and return the checked settings of an agency. Changes nothing."""
     question = say("Name of the agency that runs the node")
     agency, title = ask_name(question, options.agency, options.agency_title, say("Education authority"))
-    url = options.url or free_loopback_url()
+    url = options.url or free_loopback_url(options.directory)
     networks = ask_networks(url, [url], parse_networks(options.networks))
     return plan_agency(
         options.directory,

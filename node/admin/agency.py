@@ -137,11 +137,21 @@ def check_port(plan: AgencyPlan) -> None:
         ) from None
 
 
-def free_loopback_url() -> str:
-    """Return the address for a node on this machine alone: the first free port from 8700 on."""
+def free_loopback_url(directory: Path) -> str:
+    """Return the address for a node on this machine alone: the first free port from 8700 on.
+
+    A port is not free if an agency beside ``directory`` has chosen it, whose node may not run yet.
+    """
+    neighbours = (
+        path
+        for path in directory.parent.glob(f"*/{FILE_NAME}")
+        if path.is_file() and os.access(path, os.R_OK)
+    )
+    settings = b"".join(path.read_bytes() for path in neighbours if path.parent != directory)
     for port in PORTS:
-        with suppress(StoreError), bind("127.0.0.1", port):
-            return f"http://127.0.0.1:{port}"
+        if f'127.0.0.1:{port}"'.encode() not in settings:
+            with suppress(StoreError), bind("127.0.0.1", port):
+                return f"http://127.0.0.1:{port}"
     raise Usage("no usual port of this machine is free: name the node's address with --url")
 
 

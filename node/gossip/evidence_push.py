@@ -19,7 +19,7 @@ from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
 from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
-from pledger.protocol.messages import OCTETS, Procedure, Request, check_answer
+from pledger.protocol.messages import TEXT, Procedure, Request, check_answer
 
 EVIDENCE_PATH = "/v1/evidence"
 ANSWER_S = 10.0
@@ -28,7 +28,7 @@ ANSWER_S = 10.0
 
 def post_evidence(piece: bytes) -> Procedure[None]:
     """Hand a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
-    response = yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=OCTETS)
+    response = yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=TEXT)
     if response.status != 404:
         check_answer(response)
 

@@ -31,6 +31,7 @@ class Newcomer:
             "Its telephone, for families (or nothing)": "01632 960123",
             "Has the family been given this notice?": "y",
             "Vote for version {version} of the roster?": "y",
+            "Open a new era of {agency}'s log? It cannot be taken back.": "y",
             "Join the ledger with this roster?": "y",
         }
         self.answers: dict[str, Callable[[str], str]] = {

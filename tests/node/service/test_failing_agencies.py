@@ -71,6 +71,8 @@ def test_a_fork_is_named_and_no_stranger_hands_over_evidence(tmp_path: Path) -> 
         net.blocked.clear()
         net.wait_for(lambda: is_forked_everywhere(net), 120)
         assert failing(net) == ({OWNER: "fork"}, 0)
+        net.wait(5)
+        assert not any(any(peer.node.peers.wrong_servers.values()) for peer in net.peers.values())
         peer = net.peers["sport"]
         request = Request(method="POST", path=EVIDENCE_PATH, body=peer.node.replicas.open_forks()[FIRST])
-        assert net.run(peer.service.answer(request)).status == 403
+        assert net.run(peer.service.answer(request)).status == 422
