@@ -34,7 +34,7 @@ from pledger.errors import (
     Undone,
 )
 from pledger.i18n import say, translated, translated_under
-from pledger.protocol.messages import OtherAnswer, Unreachable, WrongCertificate
+from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
 
 NOTHING_DIFFERS = Sentence("the record says this already: there is nothing to correct")
 
@@ -145,6 +145,11 @@ _BY_CODE: Mapping[str, Advice] = {
         ),
         page_text=Sentence("The family of a pupil has had this erased."),
         page_todo=Sentence("Take the pupil out of the file, and import it again."),
+    ),
+    LEFT: Advice(
+        terminal=Sentence("this is final: ask the agency where the school keeps its records from now on"),
+        page_text=Sentence("Your agency has left the ledger, so nothing new can be recorded or shared."),
+        page_todo=Sentence("This is final. Ask the agency where the school keeps its records from now on."),
     ),
     "record.enrolment": _LOST_AT_THE_NODE,
     "record.notice": _LOST_AT_THE_NODE,
@@ -269,6 +274,8 @@ def advice_for_code(code: str) -> Advice:
 
 def advice_for_error(error: BaseException) -> Advice:
     """Return the advice for an error, untranslated; its texts are empty if there is none."""
+    if isinstance(error, ProblemAnswer) and error.problem.code == LEFT:
+        return advice_for_code(LEFT)
     return next((advice for kind, advice in _BY_ERROR.items() if isinstance(error, kind)), Advice())
 
 

@@ -19,8 +19,8 @@ DOCTOR = {
     "roster": Sentence("the roster or the log's opening is invalid: {detail}"),
     "rival_roster": Sentence("the ledger has two rosters of one number, and so two histories: {detail}"),
     "dropped": Sentence(
-        "this agency has left the ledger, and its log takes nothing new; all that is recorded "
-        "stays readable: {detail}"
+        "this agency has left the ledger, and takes nothing new. While its node runs, families can still "
+        "read, say no, erase and undo, and staff can read until their rights end: {detail}"
     ),
     "keys": Sentence("the node's keys cannot be used: {detail}"),
     "keys_behind": Sentence(
@@ -93,7 +93,7 @@ DOCTOR_DO = {
         "Hand out invitations, which name the true history: pledger invite --dir {dir}. When the matter is "
         "settled, move the folder rivals away, and start the node again"
     ),
-    "dropped": Sentence("keep a copy for the archive: pledger export --from {url} -o archive.zip"),
+    "dropped": Sentence("keep the node and its backups running. For a copy of the public logs: pledger export --from {url} -o archive.zip"),
     "keys": Sentence("restore the node: {restore}"),
     "passphrase": Sentence(
         "the keys are fine. Put their passphrase into {dir}.passphrase, then: pledger node doctor --dir {dir}"

@@ -14,7 +14,7 @@ from unicodedata import normalize
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.governance.events import Card
 from node.directory.config import Config
-from node.directory.rosters import load_rosters
+from node.directory.rosters import has_left, load_rosters
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import make_folder
@@ -64,7 +64,14 @@ def read_root_key(path: Path, passphrase: str) -> RootKey:
 
 def check_root_key(config: Config, root: RootKey) -> None:
     """Raise `Usage` unless the newest roster in an agency's directory names this root key for the agency."""
-    if load_rosters(config)[0][-1].agencies.get(config.agency) != root.signer.public_key:
+    rosters, _ = load_rosters(config)
+    if has_left(config.agency, rosters):
+        raise Usage(
+            "{agency} has left the ledger, so its root key signs nothing more. Its node needs no repair, and "
+            "a backup is restored without --root-key",
+            config.agency,
+        )
+    if rosters[-1].agencies.get(config.agency) != root.signer.public_key:
         raise Usage(
             "this is not the root key of {agency}: give the right file with --root-key", config.agency
         )

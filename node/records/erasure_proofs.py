@@ -99,8 +99,7 @@ class ErasureProofs:
                 yield reason
 
     def _records(self, names: Iterable[bytes]) -> list[Record]:
-        waiting = {record.hash: record for record in self.access.journal.pending()}
-        return [record for name in names if (record := waiting.get(name) or self.access.held(name))]
+        return [record for name in names if (record := self.access.held_or_pending(name))]
 
     def _proof(
         self, pseudonym: bytes, records: Sequence[Record], confirmation: tuple[bytes, bytes] | None

@@ -181,12 +181,16 @@ class PaperRequests:
         """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
         record that a colleague withdrew as being about the wrong pupil.
         """
-        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
-        first = next((envelope for envelope, _ in waiting if envelope.id == request), None)
+        first = self.unconfirmed(request, hour)
         if first is None:
             return self._destroy_misfiled(asked, author, request)
         self._portfolio(pseudonym_of(first), self._staff(first.key, hour), is_clerk=True)
         return self.write_or_queue(first, asked, author, hour)
+
+    def unconfirmed(self, request: bytes, hour: int) -> Envelope | None:
+        """Return the request with this id if it waits for a second signature."""
+        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
+        return next((envelope for envelope, _ in waiting if envelope.id == request), None)
 
     def _staff(self, key: bytes, hour: int) -> Author:
         """Return the member of staff who signed a request earlier; raise `Refused` if the right has ended."""

@@ -24,6 +24,8 @@ from node.records.read import RecordAccess
 
 AT_ONCE_MAX = 10_000
 """Most entries and records that are checked in an hour for each length of time. They take some seconds."""
+FILED_AT_ONCE_MAX = 1_000
+"""Most filed access records that are checked in an hour. They expire in the order of their filing."""
 _SCHEDULE = "schedule"
 """Name under which the node stores the day that the schedule has reached."""
 
@@ -64,8 +66,22 @@ class Retention:
             progress.append((name, place, until))
         if doomed:
             self.destroy(doomed.values())
+        unlogged = self._expired_in_journal(versions, until) if self.access.has_left() else []
+        self.access.journal.destroy(unlogged)
         self.access.bodies.note_retention(progress)
-        return len(doomed)
+        return len(doomed) + len(unlogged)
+
+    def _expired_in_journal(self, versions: Sequence[SeenSchema], day: int) -> list[Record]:
+        """Return the records that have expired before ``day``, and that a closed log never took.
+
+        They count from the next day, because the hourly entry might have come after midnight.
+        """
+        journal = self.access.journal
+        return [
+            record
+            for record in (*journal.pending(), *journal.oldest_filed(FILED_AT_ONCE_MAX))
+            if (last := last_day(versions, record, self.access.unlogged_day(record) + 1)) and last < day
+        ]
 
     def destroy(self, records: Collection[Record]) -> None:
         """Destroy records, and store again those summaries of their pupils that do not depend on them.

@@ -205,7 +205,7 @@ class Replicas:
         """
         roster = self._rosters.add(pair)
         self.published.add_roster(roster.version, pair)
-        self._own.sequencer.use_rosters(self._rosters)
+        self._own.use_rosters()
         self.index.use_rosters(self._rosters)
         if self._own_replica is not None:
             self._own_replica.use_rosters(self._rosters)

@@ -72,6 +72,7 @@ const PROBLEMS = {
   undone: n("No answer came, and so far nothing was done. You can try again."),
   ended: n("The school has ended this slip. If it is yours, ask there for a new one."),
   stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
+  "node.left": n("This is no longer possible: the school's agency has left the ledger for good."),
   "node.undecided": n("Try again in a few days."),
   "node.unreadable": n("This slip does not allow that."),
   "limit.requests": n(

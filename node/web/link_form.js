@@ -30,6 +30,7 @@ function newDraft(ticked) {
 function mayShow(slip, record) {
   const kinds = slip.seen.sharing ? slip.seen.sharing.purposes.admission || [] : [];
   return (
+    !slip.seen.has_left &&
     kinds.includes(record.kind) &&
     record.state === "live" &&
     !record.disputed &&

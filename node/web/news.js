@@ -21,7 +21,11 @@ function notices(slip) {
   }
   const whose = () => slips.length > 1 && el("strong", {}, schoolOf(slip));
   const waits = t("For a few days nothing is shown here or to outsiders, and nothing is erased. You can still say no.");
+  const left = t(
+    "The school's agency has left the ledger. Nothing new is recorded, and you cannot make new shares or links. You can still read, say no, erase and undo."
+  );
   return [
+    seen.has_left && note("wait", whose(), paragraphs(left)),
     restores(seen, whose),
     seen.waits ? note("wait", whose(), paragraphs(waits)) : [wishesToErase(slip, whose), shorterRetention(slip, whose)]
   ];

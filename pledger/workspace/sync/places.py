@@ -21,7 +21,7 @@ from ledger.governance.quorum import (
     parse_era_keys,
     witness_verifier,
 )
-from ledger.governance.roster import Roster
+from ledger.governance.roster import Roster, last_root_keys
 from ledger.origin import Origin, parse_origin
 from ledger.tlog.checkpoint import Checkpoint
 from ledger.tlog.cosignature import is_cosigned
@@ -67,7 +67,7 @@ class Cards:
     roster: Roster
     """The newest known version."""
     newest: Mapping[str, Card]
-    """Agency to the newest card."""
+    """Agency to the newest card, also for an agency that has left."""
     eras: Mapping[str, EraKeys]
     """Origin to the keys of an era, including the earlier eras of the node's own agency."""
     is_missing_bodies: bool = False
@@ -131,7 +131,7 @@ def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
 
 def parse_cards(raw: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Cards:
     """Check a file of card entries with all known ``rosters``; raise as `parse_card_entries` does."""
-    newest = parse_card_entries(raw, rosters[-1], ledger_id)
+    newest = parse_card_entries(raw, replace(rosters[-1], agencies=last_root_keys(rosters)), ledger_id)
     return Cards(
         raw=raw,
         roster=rosters[-1],

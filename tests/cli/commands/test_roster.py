@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from cli.terminal.roster_text import describe_changes
 from ledger.errors import VerificationError
 from ledger.governance.roster import parse_roster
 from ledger.schema.record_types import default_schema_json
@@ -24,6 +25,7 @@ from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
 from tests.support.ports import free_ports
 from tests.support.rest import at_rest
+from tests.support.roster_versions import drop
 
 NAMES = ("centre", "district", "sport")
 
@@ -105,6 +107,10 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     signatures = signed(roster, rest)
     assert "has version 2" in finish(roster, signatures, made["centre"])
     assert versions(made["centre"]) == [1, 2]
+
+
+def test_the_vote_says_what_leaving_means() -> None:
+    assert "read, say no, erase and undo" in " ".join(describe_changes(*drop(4)))
 
 
 def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:

@@ -18,7 +18,6 @@ from node.record_store import records
 from node.record_store.datakeys import KEYS_PER_ROW, SLOT_BITS
 from node.record_store.losses import Losses
 from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
-from node.records.retention import Retention
 from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
 from pledger.base.keyfile import read_key_file
 from tests.support.agencies import PASSPHRASE
@@ -210,24 +209,17 @@ def journal_of(school: School) -> records.ErasureJournal:
     return records.ErasureJournal(school.agency.directory / ERASURES_FILE)
 
 
-def test_an_agency_that_left_destroys_only_what_nobody_can_take_back(
-    school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """It takes no undo, so a family's erasure waits. Expired records and old wrapping keys do not."""
-    asked, expired = certificate("anna", ERASED), certificate("boris", KEPT)
-    school.enter(asked, expired, number=300)
+def test_an_agency_that_left_still_erases_as_it_promised(school: School, parent: Parent) -> None:
+    """It destroys erased records and old wrapping keys, although its log takes nothing."""
+    doomed = certificate("anna", ERASED)
+    school.enter(doomed, certificate("boris", KEPT), number=300)
     assert isinstance(parent.ask("erase", kinds=["certificate"], period=""), dict)
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS)
-    newest = school.node.rosters[-1]
-    others = {name: root for name, root in newest.agencies.items() if name != school.agency.name}
-    school.node.rosters._versions[-1] = replace(newest, agencies=others)
-    assert school.node.own.waiting
+    school.leave()
     keys = (school.agency.directory / WRAPPING_KEYS_FILE).read_bytes()
-    monkeypatch.setattr(Retention, "_find_expired", lambda *_: (0, [expired]))
+    assert school.node.records.enter_journal(NOW_MS + (ON - 1) * MS_PER_DAY) is None
+    assert school.node.stores.bodies.state(doomed.hash) == "held"
     for day in (ON + 1, ON + 2 + GONE_AFTER_DAYS):
         assert school.node.records.enter_journal(NOW_MS + day * MS_PER_DAY) is None
-        assert [school.node.stores.bodies.state(paper.hash) for paper in (asked, expired)] == [
-            "held",
-            "erased",
-        ]
+        assert school.node.stores.bodies.state(doomed.hash) == "erased"
     assert (school.agency.directory / WRAPPING_KEYS_FILE).read_bytes() != keys
