@@ -93,7 +93,10 @@ DOCTOR_DO = {
         "Hand out invitations, which name the true history: pledger invite --dir {dir}. When the matter is "
         "settled, move the folder rivals away, and start the node again"
     ),
-    "dropped": Sentence("keep the node and its backups running. For a copy of the public logs: pledger export --from {url} -o archive.zip"),
+    "dropped": Sentence(
+        "keep the node and its backups running. For a copy of the public logs: pledger export --from {url} "
+        "-o archive.zip"
+    ),
     "keys": Sentence("restore the node: {restore}"),
     "passphrase": Sentence(
         "the keys are fine. Put their passphrase into {dir}.passphrase, then: pledger node doctor --dir {dir}"

@@ -74,9 +74,10 @@ def _agency_changes(previous: Roster, roster: Roster) -> Iterator[str]:
         else:
             yield say("Remove agency {agency}.", name)
             yield say(
-                "This is final. The schools of {agency} can record nothing more, and their rights can be neither "
-                "renewed nor revoked. Its families get no new slips, shares, links or awards. As long as its node "
-                "runs, they can still read, say no, erase and undo, and staff can read until their rights end.",
+                "This is final. The schools of {agency} can record nothing more, and their rights can be "
+                "neither renewed nor revoked. Its families get no new slips, shares, links or awards. As "
+                "long as its node runs, they can still read, say no, erase and undo, and staff can read "
+                "until their rights end.",
                 name,
             )
         yield say(
