@@ -60,10 +60,21 @@ def test_each_check_stands_where_the_list_says() -> None:
 
 def faults_of(mutant: Mutant) -> Iterator[str]:
     """Yield the faults of a mutant's entry in the list."""
-    text, ends = with_ends(mutant.module)
-    if text.count(mutant.fragment) != 1:
+    if (ROOT / mutant.module).read_text().count(mutant.fragment) != 1:
         yield "the code has moved: say again which fragment is the check"
         return
+    if mutant.module.endswith(".py"):
+        yield from faults_in_python(mutant)
+    for test in mutant.tests:
+        file, _, name = test.partition("::")
+        if name.partition("[")[0] not in mutants.tests_of(ROOT / file):
+            yield f"{test} is not there"
+    if not mutant.tests:
+        yield "it names no test"
+
+
+def faults_in_python(mutant: Mutant) -> Iterator[str]:
+    text, ends = with_ends(mutant.module)
     at = text.index(mutant.fragment)
     start = max(end for end in ends if end <= at)
     part = text[start : min(end for end in ends if end >= at + len(mutant.fragment))]
@@ -75,12 +86,6 @@ def faults_of(mutant: Mutant) -> Iterator[str]:
         module = import_module(mutant.module.removesuffix(".py").replace("/", "."))
         if not hasattr(module, name) and not hasattr(builtins, name):
             yield f"the replacement uses {name}, which is not defined there"
-    for test in mutant.tests:
-        file, _, name = test.partition("::")
-        if name.partition("[")[0] not in mutants.tests_of(ROOT / file):
-            yield f"{test} is not there"
-    if not mutant.tests:
-        yield "it names no test"
 
 
 def global_names(table: SymbolTable) -> set[str]:

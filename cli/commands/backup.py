@@ -56,6 +56,7 @@ from node.admin.restore import (
 )
 from node.admin.store_copy import copy_stores
 from node.directory.config import FILE_NAME, load_config
+from node.directory.rosters import has_left, load_rosters
 from node.service.folder import check_root_meets_no_link
 from pledger.errors import Usage
 
@@ -214,7 +215,10 @@ class _Restoring:
         if plan.replaced:
             lines.append(_left_over_line(plan.lost_name))
         if root is None:
-            next_step = f"  what comes next: pledger repair --dir {NodeCommands(self.directory).folder}"
+            config, commands = load_config(self.directory), NodeCommands(self.directory)
+            is_closed = has_left(config.agency, load_rosters(config)[0])
+            command = commands.start if is_closed else f"pledger repair --dir {commands.folder}"
+            next_step = f"  what comes next: {command}"
             output.show({"directory": str(self.directory), "made": made}, *lines, next_step)
         else:
             self._continue(RESTORED, root, passphrase, lines, is_whole=False)

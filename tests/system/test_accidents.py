@@ -134,10 +134,16 @@ class Drill:
         at_rest(self.nodes)
         assert self.server.agency.status()["era"] == era
         assert self.server.states() == [] and self.peer_states() == []
+        self.check_readable()
+        self.check_certified()
+
+    def check_readable(self) -> None:
         for clerk in self.clerks:
             signed = {record.hash.hex() for record in clerk.records() if record.kind == "subject_result"}
             shown = json.dumps([clerk.ask("portfolio", pupil)["records"] for pupil in ("7a-01", "7a-02")])
             assert signed and all(name in shown for name in signed)
+
+    def check_certified(self) -> None:
         sport = self.agencies["sport"]
         report = ask("verify", sport.url, "--ledger", sport.world.ledger_id.hex(), "--level", "certified")
         assert report["verdict"] == "verified"
@@ -322,6 +328,27 @@ def test_a_signed_era_waits_at_the_start_while_the_other_copy_answers(drill: Dri
     wait_for(lambda: copy.agency.status()["refused_opening"], "the copy to hold the era back")
     drill.follow_doctor(copy, "copy")
     drill.check_mended(era=1)
+
+
+def test_an_agency_that_leaves(drill: Drill) -> None:
+    """Its clerks still read all, also after a dead disk, and new marks are refused as final."""
+    draft, server, clerk = drill.folder / "roster.json", drill.server, drill.clerks[0]
+    sport = ("--dir", drill.agencies["sport"].directory)
+    ask("roster", "draft", "--next", "--leave", "district", *sport, "-o", draft)
+    for name in set(NAMES) - {"district"}:
+        here, signature = ("--dir", drill.agencies[name].directory), drill.folder / f"{name}.sig"
+        assert "This is final" in say("roster", "sign", draft, *here, "-o", signature)
+        ask("roster", "post", draft, signature, *here)
+    wait_for(lambda: server.states() == ["dropped"], "the doctor to say that the agency has left")
+    drill.check_readable()
+    server.systemctl("start", "pledger-backup@district")
+    server.systemctl("stop", "pledger@district")
+    shutil.rmtree(server.agency.directory)
+    drill.follow_doctor(server, "settings")
+    drill.check_readable()
+    marks = clerk.file("marks.csv", other_marks(RESULTS, next(drill.subjects)))
+    assert "this is final" in clerk.type("import", marks, "--yes", code=output.REFUSED).stderr
+    drill.check_certified()
 
 
 def test_a_stolen_node_key(drill: Drill) -> None:

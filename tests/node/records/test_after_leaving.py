@@ -107,7 +107,7 @@ def test_an_erasure_that_no_log_takes_is_carried_out_unless_undone(
     erasure = parent.ask("erase", **MARKS)["record"]
     for day in range(1, 8):
         restart(office)
-        school.node.records.note_start(NOW_MS + day * MS_PER_DAY)
+        school.node.records.note_pause(NOW_MS + day * MS_PER_DAY)
         office.later(days=day)
         if is_undone and day == 6:
             assert "record" in parent.ask("withdraw", record=erasure)
