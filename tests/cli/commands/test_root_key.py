@@ -28,8 +28,11 @@ def district(tmp_path: Path) -> Agency:
 
 
 def files_in(folder: Path) -> dict[Path, bytes]:
-    """Return the content of each file below a folder."""
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    """Return the content of each file below a folder, but not the traces of reading a database."""
+    files = {
+        path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.suffix != ".db-shm"
+    }
+    return {path: content for path, content in files.items() if content or path.suffix != ".db-wal"}
 
 
 @pytest.mark.slow

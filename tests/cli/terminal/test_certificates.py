@@ -118,6 +118,7 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
             agency = founded(tmp_path / str(days))["district"]
             settings, url = agency.directory / "node.toml", f"https://localhost:{port}"
             settings.write_text(settings.read_text().replace(f'url = "{agency.url}"', f'url = "{url}"'))
+            agency.change_config("proxies = []", 'proxies = ["127.0.0.1"]')
             tls = served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW + days * DAY)
             body = b'{"agency": "district"}'
             pages.enter_context(WebPages(port, body=body, media_type="application/json", tls=tls))
