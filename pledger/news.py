@@ -36,6 +36,7 @@ NewsCode: TypeAlias = Literal[
     "receipt.bodies_refused",
     "receipt.bodies_sent",
     "receipt.contradicts",
+    "receipt.cut_off",
     "receipt.false",
     "receipt.lost",
     "receipt.moved",

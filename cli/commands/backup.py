@@ -214,9 +214,9 @@ class _Restoring:
         lines = [f"restored {plan.directory} as it was on {_time_text(made)} UTC"]
         if plan.replaced:
             lines.append(_left_over_line(plan.lost_name))
-        if root is None:
-            config, commands = load_config(self.directory), NodeCommands(self.directory)
-            is_closed = has_left(config.agency, load_rosters(config)[0])
+        config, commands = load_config(self.directory), NodeCommands(self.directory)
+        is_closed = has_left(config.agency, load_rosters(config)[0])
+        if root is None or is_closed:
             command = commands.start if is_closed else f"pledger repair --dir {commands.folder}"
             next_step = f"  what comes next: {command}"
             output.show({"directory": str(self.directory), "made": made}, *lines, next_step)

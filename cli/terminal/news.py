@@ -92,6 +92,13 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "the node shows entry {entry} in another history than it did before: both receipts are kept "
         "as evidence (pledger show {entry}); tell the agency's operator"
     ),
+    "receipt.cut_off": Sentence(
+        "{count} entry was accepted, but does not count: the agency has left the ledger, and its log ends "
+        "before it. It is kept here, to be recorded wherever the school keeps its records from now on",
+        plural="{count} entries were accepted, but do not count: the agency has left the ledger, and its log "
+        "ends before them. They are kept here, to be recorded wherever the school keeps its records from now "
+        "on",
+    ),
     "receipt.false": Sentence(
         "the node's new receipt of entry {entry} proves nothing ({detail}); the old receipt is kept. "
         "Tell the agency's operator"

@@ -25,9 +25,9 @@ ANSWER_S = 15.0
 public address at all."""
 
 
-def check_only_copy(config: Config) -> None:
+def check_only_copy(config: Config, *more_urls: str) -> None:
     """Raise `OtherCopy` if another copy answers at the node's own port, or at an address of the agency."""
-    check_no_copy_at(_addresses(config), config.agency, running_process(config.data) or "")
+    check_no_copy_at([*_addresses(config), *more_urls], config.agency, running_process(config.data) or "")
 
 
 def check_no_copy_at(urls: Iterable[str], agency: str, own_process: str = "") -> None:

@@ -13,7 +13,7 @@ from node.admin.copies import own_status
 from node.admin.eras import FORK, EraDecision, opening_parts, preview_era
 from node.admin.file_checks import CARD_SECRETS, file_findings, lacking_keys
 from node.admin.keys import ROTATED
-from node.admin.recovery import fetch_back, is_behind_others
+from node.admin.recovery import fetch_back, is_behind_others, is_forked_elsewhere
 from node.directory.config import Config
 from node.directory.opening_file import card_of, load_era_opening
 from node.directory.running import running_process
@@ -65,6 +65,8 @@ def find_reason(config: Config, hour: int) -> str | None:
     status = own_status(config)
     if status is not None and (status["is_sequencing"] or status["cause"] == RESTORED):
         return None if status["is_sequencing"] else RESTORED
+    if is_forked_elsewhere(config):
+        return FORK
     return RESTORED if is_behind_others(config) else None
 
 

@@ -71,7 +71,7 @@ class AddressExchange:
         """Try the addresses on an offered card, if it is news; raise as `parse_card_entries` does."""
         cards = await run(parse_card_entries, raw, self._rosters[-1], self._rosters.ledger_id)
         for agency, signed in cards.items():
-            if agency in self._rosters.others and self._peers.note_offered(agency, signed.card):
+            if agency in self._rosters.others and self._peers.note_offered(agency, signed):
                 jsonlog.event("address.offered", agency=agency, urls=list(signed.card.urls))
                 self._client.backoff.clear(agency)
                 await self._pulls.fetch(parse_origin(signed.card.origin))

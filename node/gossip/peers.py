@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from ledger.errors import LedgerError
 from ledger.governance.events import Card
+from ledger.governance.quorum import SignedCard
 from node.directory.config import Config, is_url
 from node.directory.rosters import Rosters
 from node.own_log.own_log import OwnLog
@@ -45,7 +46,7 @@ class Peers:
         """The agencies that have answered at none of their addresses when they were last asked."""
         self.unaware: tuple[str, ...] = ()
         """The agencies that answer, but do not fetch the card with this node's new address."""
-        self._offered: Mapping[str, Card] = {}
+        self._offered: Mapping[str, SignedCard] = {}
         """For each agency, the newest card that it has handed over. Only the addresses are used."""
 
     def note_start(self, now_ms: int) -> None:
@@ -85,11 +86,11 @@ class Peers:
         """Store the value of ``unaware``."""
         self.unaware = agencies
 
-    def note_offered(self, agency: str, card: Card) -> bool:
+    def note_offered(self, agency: str, signed: SignedCard) -> bool:
         """Keep a card that the agency's root key has signed, if no known card is as new; return whether."""
-        is_news = all(card.rank > known.rank for known in self._cards(agency))
+        is_news = all(signed.card.rank > known.rank for known in self._cards(agency))
         if is_news:
-            self._offered = {**self._offered, agency: card}
+            self._offered = {**self._offered, agency: signed}
         return is_news
 
     @property
@@ -110,7 +111,8 @@ class Peers:
 
     def _cards(self, agency: str) -> list[Card]:
         """Return the card that an agency has offered, while that is newer, then the card in its log."""
-        replica, offered = self._replicas.newest_replica(agency), self._offered.get(agency)
+        replica, signed = self._replicas.newest_replica(agency), self._offered.get(agency)
+        offered = signed.card if signed and signed.author == self._rosters[-1].agencies.get(agency) else None
         placed = replica.state.authority.card if replica else None
         stored = [placed.card] if placed else []
         if offered and all(offered.rank > card.rank for card in stored):

@@ -119,9 +119,9 @@ class StartupCheck:
         if is_moved:  # all may have answered a poll before
             await self._env.run_in_db_thread(self._own.confirm_place)
 
-    async def find_duplicate_node(self) -> str | None:
+    async def find_duplicate_node(self, *more_urls: str) -> str | None:
         """Return the address at which another process answers as this node, or None."""
-        for url in self._peers.own_addresses:
+        for url in dict.fromkeys((*self._peers.own_addresses, *more_urls)):
             with contextlib.suppress(LedgerError, TimeoutError):  # behind NAT the own address is silent
                 async with asyncio.timeout(RESUME_MAX_S):
                     status = await drive(self._env.exchange, url, fetch_json("/v1/status"))

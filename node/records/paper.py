@@ -88,6 +88,11 @@ class PaperRequests:
         The node knows the outcome of a request that it has queued since the loss.
         """
         losses, loss = self.access.losses, self.access.losses.newest
+        if self.access.has_left():
+            # Staff choose the dates, so no share comes back. A further slip may be a parent's protection.
+            is_later = (second or first).created_ms // HOUR_MS > self.access.sequencer.state.hour + 1
+            if first.arguments.get("action") == "allow" or (first.name == "slip" and is_later):
+                return False
         return (
             loss is not None
             and second is not None

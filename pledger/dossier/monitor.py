@@ -85,8 +85,6 @@ class Monitor:
         self._connect = connect
         self._silent_hours = silent_hours
         self._progress = progress
-        self._first_urls = [invitation.url]
-        """The addresses of the invitation's node, the newest first."""
         self._copy = VerifiedCopy(folder, progress)
 
     def run_round(self, hour: int, chance: Random) -> Round:
@@ -111,8 +109,8 @@ class Monitor:
                 for log in before.logs.values()
                 if self._invitation.url.rstrip("/") in log.former_urls
             )
-            self._first_urls = [*next(moves, ()), self._invitation.url]
-            self._ask(self._first_urls, found)
+            for urls in ([self._invitation.url], *moves):  # any agency can claim to have left this address
+                self._ask(urls, found)
         rosters = self._invitation.read_rosters(self._copy.source)
         known = before or self._copy.verify(rosters, None)
         agencies = list(rosters[-1].agencies)
@@ -157,7 +155,7 @@ class Monitor:
         found.asked.add(url)
         with self._connect(url) as source:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
-            if url not in self._first_urls:
+            if url != self._invitation.url:
                 source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)
             result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
         found.answered.add(url)

@@ -10,6 +10,8 @@ from pathlib import Path
 
 from tests.support.agencies import Agency, Nodes, RunningNode, ServedNode
 from tests.support.clerks import Clerk, clerk_of
+from tests.support.operator_commands import ask
+from tests.support.ports import free_ports
 from tests.support.rest import at_rest
 
 NAMES = ("centre", "district", "sport")
@@ -72,3 +74,20 @@ class Town:
         """Return how many entries of a clerk the log has, and how many entries in all."""
         rows = clerk.ask("log", "--last", "1000")["entries"]
         return {"private": sum(row["author"] == clerk.key for row in rows), "all": len(rows)}
+
+
+def issue_card(town: Town, url: str, *words: str) -> None:
+    directory = town.district.directory
+    root = directory / "keys" / "root.key"
+    assert ask("agency", "card", "--url", url, *words, "--root-key", root, "--dir", directory)["url"] == url
+    assert town.district.config().url == url
+
+
+def move(town: Town) -> None:
+    """Move the district to another port, so that the old address is dead."""
+    [port] = free_ports(1)
+    issue_card(town, f"http://127.0.0.1:{port}", "--listen", f"127.0.0.1:{port}")
+    town.stop("district")
+    town.district.port = port
+    town.start("district")
+    at_rest(town.nodes)

@@ -160,6 +160,14 @@ class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
     ids: frozenset[bytes] = frozenset()
 
 
+class CutOffEntries(ListForm, frozen=True, kw_only=True):
+    """Of so many ``accepted`` entries, those that stand behind the end of the log of an agency that left."""
+
+    accepted: int = 0
+    ids: frozenset[bytes] = frozenset()
+
+
+_CUT_OFF = SealedValue("cut_off_entries", CutOffEntries)
 _CONFIRMED = SealedValue("confirmed_entries", ConfirmedEntries)
 _ACCEPTED = "stage IN ('accepted', 'certified')"
 _UNACCEPTED = f"NOT {_ACCEPTED}"
@@ -219,6 +227,15 @@ class Outbox:
     def note_confirmed(self, confirmed: ConfirmedEntries) -> None:
         """Store which entries the node has shown in a single history of its log."""
         _CONFIRMED.refresh(self._sealed, confirmed)
+
+    def cut_off(self, is_behind_end: Callable[[OutboxEntry], bool]) -> list[OutboxEntry]:
+        """Return the accepted entries behind the end of a closed log. All entries are read only once."""
+        accepted_ids, known = self.accepted_ids(), _CUT_OFF.read(self._sealed)
+        if known.accepted != len(accepted_ids):
+            ids = frozenset(stored.entry_id for stored in self.among(accepted_ids) if is_behind_end(stored))
+            known = CutOffEntries(accepted=len(accepted_ids), ids=ids)
+            _CUT_OFF.refresh(self._sealed, known)
+        return self.among(known.ids)
 
     def among(self, entry_ids: Iterable[bytes]) -> list[OutboxEntry]:
         """Return the entries with the given ids, in any state. Unknown ids are skipped."""

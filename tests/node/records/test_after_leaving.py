@@ -13,12 +13,13 @@ from node.record_store import access_log
 from node.records.actions import ACTIONS
 from node.store import rollback_guard
 from pledger.protocol.messages import ProblemDocument, is_refusal, parse_problem
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.signed_request import OfStaff, ask_staff, sign_as
 from pledger.workspace.sync.places import read_cards
 from tests.support.agencies import mark
 from tests.support.links import show, terms
 from tests.support.memory_ledger import seed
 from tests.support.procedures import drive
+from tests.support.resending import confirmation, form, resend
 from tests.support.school import ANNA, BORIS, MARKS, SHARED, OfficeStaff, Parent, School, Staff, slip_of
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 
@@ -178,3 +179,20 @@ def test_a_node_that_lacks_entries_of_its_closed_log_shows_nothing(school: Schoo
     assert parent.ask("see") == LEFT
     school.restart()
     assert parent.ask("see") == LEFT and not school.node.own.gate.allows(Action.ERASE)
+
+
+@pytest.mark.parametrize("name", ["allow", "slip"])
+def test_a_loss_lets_staff_send_nothing_new_again(
+    school: School, office: OfficeStaff, parent: Parent, name: str
+) -> None:
+    """Both signatures are made ten days after the agency has left, and five days after the restore."""
+    school.leave()
+    office.later(days=5)
+    (school.node.config.data / rollback_guard.FILE_NAME).unlink()
+    restart(office)
+    office.later(days=5, hours=2)
+    office.later(days=10)
+    slip = OfStaff(name="slip", arguments=slip_of(seed("new")[:16]) | {"holder": "guardian", "scope": "full"})
+    asked = slip if name == "slip" else form(office.clerk, ANNA[0].pseudonym, "allow", SHARED)
+    first = sign_as(asked, office.clerk.asker())
+    assert not resend(office.deputy, first, sign_as(confirmation(first), office.deputy.asker()))

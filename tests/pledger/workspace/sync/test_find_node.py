@@ -20,7 +20,7 @@ from tests.support.operator_commands import ask, founded
 from tests.support.ports import free_ports
 from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest
-from tests.support.town import Town
+from tests.support.town import Town, issue_card, move
 
 
 @pytest.fixture
@@ -37,23 +37,6 @@ def town(tmp_path: Path, nodes: Nodes) -> Town:
 @pytest.fixture
 def clerk(town: Town) -> Clerk:
     return Clerk(town.district, "clerk", town.folder / "clerk")
-
-
-def issue_card(town: Town, url: str, *words: str) -> None:
-    directory = town.district.directory
-    root = directory / "keys" / "root.key"
-    assert ask("agency", "card", "--url", url, *words, "--root-key", root, "--dir", directory)["url"] == url
-    assert town.district.config().url == url
-
-
-def move(town: Town) -> None:
-    """Move the district to another port, so that the old address is dead."""
-    [port] = free_ports(1)
-    issue_card(town, f"http://127.0.0.1:{port}", "--listen", f"127.0.0.1:{port}")
-    town.stop("district")
-    town.district.port = port
-    town.start("district")
-    at_rest(town.nodes)
 
 
 def set_settings(clerk: Clerk, **changes: object) -> None:
