@@ -131,6 +131,7 @@ DOCTOR_DO = {
         "correct the URL in node.toml, or have the web server in front of that node fixed; the nodes "
         "themselves may be running. Then: pledger node doctor --dir {dir}"
     ),
+    "sign_address": Sentence("sign the new address: {command}"),
     "new_address": Sentence(
         "check that the address works from outside. If it does, their operators write this line under "
         "[peers] in node.toml, and restart their nodes: {command}"

@@ -117,7 +117,8 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"
     ),
     "receipt.sent_again": Sentence(
-        "the node had lost entry {entry} (was an older backup restored?): it was sent again and is recorded"
+        "the log lacked entry {entry}, as happens after a restore or a fork: it was sent again and is "
+        "recorded"
     ),
     "receipt.unconfirmed": Sentence(
         "{count} entry was accepted, but the node does not show it now, so it may be in no log. It is kept "

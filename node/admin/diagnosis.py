@@ -35,9 +35,11 @@ def find_reason(config: Config, hour: int) -> str | None:
     wrong hour in the log from a wrong clock: these reasons are never found. Raises `MissingData` if only the
     other agencies could tell, and too few of them answer.
     """
+    stale = next((found for found in file_findings(config, hour, None) if found.state == RESTORED), None)
     if not is_begun(config.log_database):
-        states = {finding.state for finding in file_findings(config, hour, None)}
-        return RESTORED if RESTORED in states else None
+        return RESTORED if stale else None
+    if stale and stale.remedy == "restore":
+        raise Usage("a new era cannot mend this, so ask the doctor: {detail}", stale.detail)
     with AgencyFiles(config) as files:
         origin, rosters = files.origin, files.rosters
         if config.agency not in rosters[-1].agencies:
@@ -54,7 +56,7 @@ def find_reason(config: Config, hour: int) -> str | None:
         waiting = load_era_opening(config.directory, origin)
     if waiting is not None:
         return opening_parts(waiting)[1].reason_code
-    if RESTORED in {finding.state for finding in file_findings(config, hour, None)}:
+    if stale:
         return RESTORED
     if lacking := lacking_keys(config):
         if set(lacking) == CARD_SECRETS:

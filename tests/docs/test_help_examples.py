@@ -144,7 +144,9 @@ def restart_node(reader: Reader) -> None:
     reader.node = reader.user.serve(reader.nodes)
 
 
-def read_the_sheet(reader: Reader) -> None:
+def prepare_restore(reader: Reader) -> None:
+    """Stop the node, and read its passphrase on the sheet."""
+    reader.node.stop()
     reader.user.environment["PLEDGER_PASSPHRASE"] = read_stored_passphrase(reader.user.directory)
 
 
@@ -160,7 +162,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "verify dossier.zip": lambda reader: reader.type(examples_of("export")[0]),
     "roster draft lyceum": lambda reader: reader.type(examples_of("agency new")[0]),
     "agency post": restart_node,
-    "node restore": read_the_sheet,
+    "node restore": prepare_restore,
     "node moved": lambda reader: reader.node.stop(),
     "repair open --reason": restart_node,
 }

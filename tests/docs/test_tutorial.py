@@ -18,6 +18,13 @@ from tests.support.terminal import terminal
 TUTORIAL = (REPOSITORY / "docs" / "TUTORIAL.md").read_text("utf-8")
 COMMAND = re.compile(r"(?ms)^cat .*?^END$|^[^\n]+")
 ANSWERS = {"Number (or nothing)": "1", "Number or your own answer": "1", "Sign ": "y"}
+[IN_README] = re.findall(
+    r"(?ms)^```text\n(\$ pledger node doctor.*?)^```", (REPOSITORY / "README.md").read_text("utf-8")
+)
+
+
+def without_numbers(text: str) -> str:
+    return " ".join(re.sub(r"\d+", "0", text).split())
 
 
 def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
@@ -32,7 +39,7 @@ def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
 
 @pytest.mark.slow
 def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_path: Path) -> None:
-    person, marks = Newcomer(tmp_path / "home", "en"), []
+    person, marks, screens = Newcomer(tmp_path / "home", "en"), [], []
     answers = person.answers | {question: lambda _, text=text: text for question, text in ANSWERS.items()}
     with usual_ports(), terminal(tmp_path, "en", answers, person.secrets) as shell:
         for section in TUTORIAL.split("\n## "):
@@ -41,10 +48,13 @@ def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_pa
                 screen += person.follow(shell, command)
                 if command == "pledger invite":
                     [person.known["INVITATION"]] = set(re.findall(PRINTED["INVITATION"], screen))
-            print(screen)  # noqa: T201
+            screens.append(screen)
             for line in "".join(re.findall(r"(?ms)^```text\n(.*?)^```", section)).splitlines():
                 assert line.removesuffix("…") in " ".join(screen.split()), screen
             if "`pledger office`" in section:
                 slip = open_first_slip(tmp_path / "home/.pledger", re.findall(r"\*\*(.*?)\*\*", section))
                 marks = [item for item in slip.ask("see")["records"] if item["kind"] == "subject_result"]
     assert len(marks) == 2
+    shown = without_numbers(" ".join(screens).replace("wrenshire-county-council", "district"))
+    for line in IN_README.splitlines():
+        assert without_numbers(line.removeprefix("$ ")) in shown, line

@@ -25,7 +25,7 @@ from pledger.workspace.store.folder import save_settings
 from tests.docs.guides import read_guide
 from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
 from tests.support.changed_answers import changing_answers, lose
-from tests.support.clerks import RESULTS, Clerk, colleague_of, enrolled_at, other_marks
+from tests.support.clerks import RESULTS, Clerk, colleague_of, enrolled_at, grant, other_marks
 from tests.support.operator_commands import ask, founded, say
 from tests.support.ports import free_ports
 from tests.support.rest import at_rest, wait_published
@@ -34,7 +34,10 @@ from tests.support.staff_workspace import attended
 pytestmark = pytest.mark.slow
 
 NAMES = ("centre", "district", "exams", "sport")
-COMMAND = r"(?:systemctl [a-z]+(?: --now)? \S+\w|pledger (?:repair|node restore) [^\n]*?--dir \S+)"
+COMMAND = (
+    r"(?:systemctl [a-z]+(?: --now)? \S+\w"
+    r"|pledger (?:repair|node restore|agency card) [^\n]*?--dir \S+(?: --root-key \S+)?)"
+)
 ADVISED = re.compile(rf"{COMMAND}(?: && {COMMAND})*")
 CHORES = {"backup_place", "left_over", "schools_wait", "keys_behind"}
 """Findings that keep nothing from being recorded. The tests' backups lie on the node's own disk."""
@@ -95,7 +98,7 @@ class Drill:
         printed = ""
         for command in line.split(" && "):
             self.typed.append(command)
-            program, *words = shlex.split(command)
+            program, *words = shlex.split(command.replace("ROOT_KEY", str(self.folder / "root.key")))
             if program == "systemctl":
                 server.systemctl(words[0], words[-1])
                 continue
@@ -220,6 +223,18 @@ def test_a_new_address(drill: Drill) -> None:
     drill.type(server, f"pledger agency card {moved} --dir {server.agency.directory}")
     drill.check_mended(era=1)
     assert {clerk.workspace.settings.url for clerk in drill.clerks} == {server.agency.url}
+
+
+def test_a_new_address_that_is_only_in_the_settings(drill: Drill) -> None:
+    server, old = drill.server, drill.server.agency
+    server.systemctl("stop", "pledger@district")
+    server.agency = replace(old, port=free_ports(1)[0])
+    for setting in ('url = "http://127.0.0.1:{}"', 'listen = "127.0.0.1:{}"'):
+        old.change_config(setting.format(old.port), setting.format(server.agency.port))
+    server.systemctl("start", "pledger@district")
+    grant(server.agency, "somebody")
+    drill.follow_doctor(server, "address")
+    drill.check_mended(era=1)
 
 
 @pytest.mark.parametrize("is_started", [True, False], ids=["started", "not started"])

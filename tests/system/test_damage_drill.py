@@ -64,7 +64,7 @@ FLIPPED_IN = {
     "data/log.signed": b'"size": ',
 }
 """Where a bit flips in files that people can edit or that name paths; elsewhere it is the middle."""
-TYPED = re.compile(r": ((?:install|rm|pledger node restore) .*?)(?: && |$)")
+TYPED = re.compile(r"(?:^|: )((?:install|rm|pledger node restore|pledger repair) .*?)(?: && |$)")
 """The first command in the doctor's advice."""
 
 
@@ -268,8 +268,9 @@ def test_the_doctor_names_the_damage_and_its_remedy_works(
         running = nodes.serve(drill.agency)
         at_rest([running])
         drill.clerk.type("outbox", "send", code=None)
-        [left_over] = drill.findings()
-        drill.follow(left_over)
+        for left_over in [found for found in drill.findings() if found["state"] != "backup"]:
+            assert left_over["state"] == "left_over"  # after a restore; a repair leaves nothing over
+            drill.follow(left_over)
     with stopped_node(drill.agency, nodes) as node:
         unread = {name for name in drill.acknowledged if node.stores.bodies.get(name) is None}
         assert unread == set(drill.erased) and len(drill.acknowledged) == 5 * len(CLASS)

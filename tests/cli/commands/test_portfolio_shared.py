@@ -97,5 +97,5 @@ def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties
     assert "no address of agency gone" in sport.type("portfolio", "--shared", code=2).stderr
     with sport.store.writing() as database:
         database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
-    sport.type("outbox", "send")
+    assert "is damaged" in sport.type("outbox", "send").stderr
     assert "is damaged" in sport.type("portfolio", "--shared", code=None).stderr

@@ -71,7 +71,7 @@ def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postg
     assert load_config(agency.directory).log_database == stores[0]
     assert [
         finding["state"] for finding in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
-    ] == ["left_over", "start"]
+    ] == ["start", "left_over"]
     append(agency, agency.enrol("boris"))
     assert held(agency) == [("anna", 3), ("boris", 3), ("vera", 0), ("log", 4)]
     for name in ("log.db", "keys.db"):

@@ -90,7 +90,6 @@ def test_all_errors_are_told_at_once() -> None:
     said = refused(
         toml(ledger="", agency='"Школа"', listen='"nowhere"', url="7", publish_interval_s="0", x="1")
     )
-    lines = said.splitlines()
     for start in (
         "ledger: missing",
         "agency: 'Школа'",
@@ -99,8 +98,7 @@ def test_all_errors_are_told_at_once() -> None:
         "publish_",
         "x: unknown",
     ):
-        assert any(f"node.toml: {start}" in line for line in lines), (start, said)
-    assert len(lines) == 6
+        assert start in said and "\n" not in said
 
 
 @pytest.mark.parametrize(

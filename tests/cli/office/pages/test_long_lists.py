@@ -160,10 +160,11 @@ def test_a_verdict_says_how_many_problems_and_notes_are_not_shown(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, size: int
 ) -> None:
     report = {
-        "verdict": "failed",
+        "headline": "failed",
         "logs": [],
+        "causes": list(range(size)),
         "problems": [{"log": None, "index": index} for index in range(size)],
-        "said": {"problems": ["a fault"] * size, "warnings": ["a remark"] * size},
+        "said": {"meaning": [], "problems": ["a fault"] * size, "warnings": ["a remark"] * size},
     }
     monkeypatch.setattr(check, "_run_pledger", lambda *_: report)
     office.get("check")
