@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ledger.errors import LedgerError
+from ledger.governance.authorization import SignedCard
 from ledger.governance.events import Card
-from ledger.governance.quorum import SignedCard
 from node.directory.config import Config, is_url
 from node.directory.rosters import Rosters
 from node.own_log.own_log import OwnLog

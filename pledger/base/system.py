@@ -120,12 +120,14 @@ def held(stream: BinaryIO) -> Iterator[bool]:
 @contextlib.contextmanager
 def shared(stream: BinaryIO) -> Iterator[None]:
     """Keep `held` out of a file until the block ends, together with any other such blocks. Not on Windows."""
-    assert sys.platform != "win32"
-    fcntl.flock(stream, fcntl.LOCK_SH)
-    try:
-        yield
-    finally:
-        fcntl.flock(stream, fcntl.LOCK_UN)  # a forked worker may still have the file open
+    if sys.platform == "win32":
+        raise NotImplementedError("only nodes share a lock, and they run on Linux")
+    else:
+        fcntl.flock(stream, fcntl.LOCK_SH)
+        try:
+            yield
+        finally:
+            fcntl.flock(stream, fcntl.LOCK_UN)  # a forked worker may still have the file open
 
 
 def move(source: Path, target: Path) -> None:
