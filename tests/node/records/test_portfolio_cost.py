@@ -87,11 +87,13 @@ def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
 def test_a_consent_from_between_two_steps_stays_the_other_parents_secret(
     school: School, office: OfficeStaff
 ) -> None:
-    mother, father = two_parents(school)
+    (mother, father), journal = two_parents(school), school.node.stores.journal
 
     def answer_slowly(sent: Request) -> Response:
         steps = routes.answer_request_in_steps(school.node.records, sent.body, NOW_MS, lambda _: None)
-        next(steps)
+        with mock.patch.object(journal, "note_visit", wraps=journal.note_visit) as note_visit:
+            while not note_visit.called:  # by then the node has read the portfolio
+                next(steps)
         assert "record" in mother.ask("allow", **SHARED)
         office.later(hours=1)
         return finish(steps)

@@ -23,7 +23,7 @@ import pytest
 from ledger.records.record import Record, make_record
 from node.records.read import RecordAccess
 from pledger.errors import ListRefused, Usage
-from pledger.workspace.colleagues.exchange import add_file, exchange, file_for
+from pledger.workspace.colleagues.exchange import add_file, exchange, file_for, read_colleagues
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
 from pledger.workspace.feed.decisions import decide_cases, open_cases
 from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
@@ -262,6 +262,7 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
     )
     school.meet()
     assert school.clerk.register().pupils["M-001"].name == "Сказкин Тихон"
+    assert read_colleagues(school.clerk.store).called(school.feed.signer.public_key).given == {}
 
     file = school.feed.file("new.jsonl", json.dumps(mark("M-003")))
     words = ("--source", "moodle", "--unattended")
