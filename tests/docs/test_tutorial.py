@@ -57,4 +57,5 @@ def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_pa
     assert len(marks) == 2
     shown = without_numbers(" ".join(screens).replace("wrenshire-county-council", "district"))
     for line in IN_README.splitlines():
-        assert without_numbers(line.removeprefix("$ ")) in shown, line
+        parts = line.removeprefix("$ ").partition("#")[0].split("…")
+        assert all(without_numbers(part) in shown for part in parts), line
