@@ -108,7 +108,7 @@ def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     said = clerk.type("outbox", "send")
     clerk.type("append", *AWARD, "--pupil", "7a-01")
     [first, second] = clerk.ask("outbox", "list")["entries"]
-    assert f"had lost entry {first['entry_id'][:16]}" in said.stderr
+    assert f"the log lacked entry {first['entry_id'][:16]}" in said.stderr
     assert (first["state"], second["state"]) == ("accepted", "accepted")
     shown = clerk.ask("show", first["entry_id"])
     assert shown["receipt"]["index"] == shown["earlier_receipts"][0]["index"] + 1
@@ -131,7 +131,7 @@ def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_agai
     agency = open_agency(directory)
     outbox = agency.outbox(key("district registrar"))
     first, second, third = outbox.entries()
-    assert f"had lost entry {second.entry_id.hex()[:16]}" in told
+    assert f"the log lacked entry {second.entry_id.hex()[:16]}" in told
     assert [entry.word for entry in (first, second, third)] == ["certified", "accepted", "accepted"]
     at_rest(town.nodes)
     assert "had lost" not in give("fourth")
