@@ -86,6 +86,9 @@ class LayeredMap(Mapping[Key, Item]):
         names = dict.fromkeys(chain.from_iterable(reversed(self._layers)))
         return (key for key in names if key in self) if self._has_gone else iter(names)
 
+    def __bool__(self) -> bool:
+        return len(self) > 0 if self._has_gone else any(self._layers)
+
     def __len__(self) -> int:
         return sum(1 for _ in self) if self._has_gone else len(set().union(*self._layers))
 

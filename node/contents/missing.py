@@ -24,6 +24,7 @@ from pledger.base import jsonlog
 def look_for_lost_contents(stores: Stores, own: OwnLog, contents: RecordContents) -> None:
     """Note the entries with missing private content, so that their authors are asked to resend them."""
     state = own.sequencer.state
+    stores.grants.complete(state.authority)
     rows = lost_keys.lost_rows(stores.database, stores.keys_database)
     lost = (
         lost_keys.lost_entries(stores.database, rows, stores.histories, state)

@@ -16,7 +16,7 @@ from functools import partial
 
 from ledger.errors import Malformed, Refused
 from ledger.governance.authorization import EARLY_DAYS, Authority, gives_no_right, judge_author
-from ledger.governance.events import Grant, parse_scope
+from ledger.governance.events import Grant, parse_governance, parse_scope
 from ledger.log.state import ChainState, JudgedLeaf
 from ledger.origin import Origin, Place
 from ledger.records.record import Record
@@ -28,6 +28,7 @@ from node.own_log.contents import Candidate
 from node.own_log.sequencer import Sequencer
 from node.record_store.access_log import AccessJournal
 from node.record_store.datakeys import KeyStore
+from node.record_store.grant_index import GrantIndex
 from node.record_store.moved_records import MovedRecords
 from node.record_store.records import BodyStore, StoredEntry
 from node.store.log_state import StoredLogs
@@ -43,6 +44,7 @@ class _Commit:
     authority: Authority
     """Who may write after the entries that were accepted so far."""
     unwritten: list[StoredEntry] = field(default_factory=list)
+    unindexed: list[Grant] = field(default_factory=list)
     outdates_summaries: bool = False
     """Whether an unwritten entry makes the pupils' stored summaries untrue."""
 
@@ -59,6 +61,7 @@ class RecordContents:
         keys: KeyStore,
         journal: AccessJournal,
         *,
+        grants: GrantIndex,
         leaves: LogStore,
         logs: StoredLogs,
         sequencer: Callable[[], Sequencer],
@@ -67,6 +70,7 @@ class RecordContents:
         self._bodies = bodies
         self._keys = keys
         self._journal = journal
+        self.grants = grants
         self._leaves = leaves
         self._logs = logs
         self._sequencer = sequencer
@@ -108,6 +112,7 @@ class RecordContents:
             raise Refused(tuple(admitted))
         if admitted is not None:
             commit.unwritten.append(admitted)
+        commit.unindexed += [record for record in judged.governance if isinstance(record, Grant)]
         commit.authority = authority
         is_moved = commit.admission.is_on_other_branch(candidate.entry.header.entry_id)
         is_theft = authority.stolen is not before.stolen or authority.void is not before.void
@@ -126,6 +131,8 @@ class RecordContents:
             self._bodies.put([stored])
             if stored.scopes:  # the scopes decide about moved records
                 self._bodies.summaries.forget()
+                records = map(parse_governance, leaf.entry.bodies)
+                self.grants.add(record for record in records if isinstance(record, Grant))
         self._commit.admission.forget()
 
     def write(self) -> None:
@@ -133,6 +140,8 @@ class RecordContents:
         commit = self._commit
         accepted, commit.unwritten = commit.unwritten, []
         self._bodies.put(accepted)
+        self.grants.add(commit.unindexed)
+        commit.unindexed = []
         commit.admission.forget()
         if commit.outdates_summaries:
             self._bodies.summaries.forget()

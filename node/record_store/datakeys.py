@@ -25,10 +25,11 @@ from enum import Enum
 from itertools import groupby
 from typing import NamedTuple, TypeAlias
 
-from ledger import crypto
+from ledger import codec, crypto
 from ledger.crypto import KEY_BYTES, NONCE_BYTES
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.record import PSEUDONYM_BYTES
+from ledger.records.rights import MARK_BYTES
 from node.record_store import erasures
 from node.record_store.wrapping_keys import WrappingKeys
 from node.store.database import Damaged, Database, Schema, batches
@@ -228,6 +229,11 @@ class KeyStore:
         mac = self._identity_mac.copy()
         mac.update(pseudonym + identity)
         return mac.digest()
+
+    def school_tag(self, name: bytes, purpose: str) -> bytes:
+        """Return the keyed hash under which a table has a school's rows, given its mark or a pupil's
+        pseudonym."""
+        return self.identity_tag(name[:MARK_BYTES] * 2, codec.encode([purpose]))
 
     def masked(self, entry_id: bytes, seed: bytes) -> bytes:
         """Encrypt or decrypt the seed of the dummy hashes that hide an entry's number of records.

@@ -18,6 +18,7 @@ from node.store.database import Database, batches
 STEP_BYTES = 512
 """The length of a summary is a multiple of this number. A single step holds a row whose lists are full
 (`node.contents.pupils`), so the length tells nothing about a pupil's slips, years or corrections."""
+_GENERATION = "SELECT coalesce(max(number), 0) FROM summary_generation"
 
 
 class Summaries:
@@ -38,7 +39,9 @@ class Summaries:
         tags_found, locked = list[bytes](), list[tuple[bytes, bytes]]()
         for marks, tags in batches(sorted(pseudonym_tags)):
             for tag, number, sealed in self._database.rows(
-                f"SELECT pseudonym, data_key, sealed FROM summaries WHERE pseudonym IN ({marks})", tags
+                f"SELECT pseudonym, data_key, sealed FROM summaries WHERE pseudonym IN ({marks}) "
+                f"AND generation = ({_GENERATION})",
+                tags,
             ):
                 key = self._keys.key(number)
                 if sealed and isinstance(key, bytes):
@@ -48,11 +51,11 @@ class Summaries:
         return {tag: summary.rstrip(b"\x00")[:-1] for tag, summary in zip(tags_found, opened, strict=True)}
 
     def forget(self) -> None:
-        """Delete all summaries, because data has changed that some of them depend on.
+        """Let no stored summary count any more, because data has changed that some of them depend on.
 
         Call this inside a transaction.
         """
-        self._database.write("UPDATE summaries SET sealed = ?", (b"",))
+        self._database.insert("summary_generation", number=self._database.value(_GENERATION) + 1)
         self.forgotten += 1
 
     def put(self, rows: Mapping[bytes, bytes], stale: Set[bytes], data_keys: Iterator[DataKey]) -> None:
@@ -77,8 +80,9 @@ class Summaries:
             number, key = (key_numbers[tag], key) if isinstance(key, bytes) else next(data_keys)
             rows_to_store.append((tag, number, crypto.lock(key, _padded(rows[tag]), self._keys.nonce())))
         self._database.write_many(
-            "INSERT INTO summaries (pseudonym, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (pseudonym) "
-            "DO UPDATE SET data_key = excluded.data_key, sealed = excluded.sealed",
+            "INSERT INTO summaries (pseudonym, data_key, sealed, generation) "
+            f"VALUES (?, ?, ?, ({_GENERATION})) ON CONFLICT (pseudonym) DO UPDATE "
+            "SET data_key = excluded.data_key, sealed = excluded.sealed, generation = excluded.generation",
             rows_to_store,
         )
 

@@ -11,6 +11,7 @@ from node.directory.rosters import Rosters
 from node.record_store.access_log import AccessJournal
 from node.record_store.datakeys import KeyStore
 from node.record_store.erasures import ErasureJournal
+from node.record_store.grant_index import GrantIndex
 from node.record_store.losses import Losses
 from node.record_store.records import BodyStore
 from node.record_store.wrapping_keys import WrappingKeys
@@ -34,10 +35,11 @@ class Stores(LogStores):
         self._changes = 0
 
     def open(self, wrapping: WrappingKeys, erasures: Path, random: Callable[[int], bytes]) -> None:
-        """Open the stores of record contents, data keys, the access journal and losses."""
+        """Open the stores of record contents, data keys, grants, the access journal and losses."""
         self.data_keys = KeyStore(self.keys_database, wrapping, random)
         self.erasures = ErasureJournal(erasures)
         self.bodies = BodyStore(self.database, self.data_keys, self.erasures)
+        self.grants = GrantIndex(self.database, self.data_keys, self.bodies)
         self.journal = AccessJournal(self.database, self.data_keys)
         self.losses = Losses(self.database, self.data_keys)
 

@@ -60,6 +60,11 @@ class Awards:
     """The signed lists that have awards, by number, each after its hour and the key that signed it."""
     _checked_hour: int = field(default=0, init=False)
     """The hour (since 1970) of the last search for outdated awards; 0 after a start."""
+    _count: int = field(init=False)
+    """The number of awards ever signed."""
+
+    def __post_init__(self) -> None:
+        self._count = self.access.database.value("SELECT count(*) FROM award")
 
     @property
     def issuer(self) -> str:
@@ -159,14 +164,10 @@ class Awards:
         database = self.access.database
         with database.transaction():
             while (row := database.row("SELECT place FROM award WHERE record = ?", (record,))) is None:
-                [(count,)] = database.rows("SELECT count(*) FROM award")
                 drawn = int.from_bytes(self.access.random(4)) % LIST_PLACES
-                place = count // (LIST_PLACES // 2) * LIST_SIZE + credential.place_of(drawn)
+                place = self._count // (LIST_PLACES // 2) * LIST_SIZE + credential.place_of(drawn)
                 self._lists.pop(place // LIST_SIZE, None)
-                database.write(
-                    "INSERT INTO award (place, hour, record) VALUES (?, ?, ?) ON CONFLICT (place) DO NOTHING",
-                    (place, drawn % _HOURS_A_DAY, record),
-                )
+                self._count += database.insert("award", place=place, hour=drawn % _HOURS_A_DAY, record=record)
         return int(row[0])
 
     def _list_url(self, number: int) -> str:

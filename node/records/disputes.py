@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ledger.records.portfolio import is_plain
 from ledger.records.record import Record
 from ledger.records.wishes import open_objections
-from node.contents.admission import OBJECTIONS_ALIAS, aliases_of
+from node.contents.admission import OBJECTIONS_ALIAS
 from node.records.read import RecordAccess
 
 PUPILS_MAX = 65_536
@@ -46,9 +46,8 @@ class Disputes:
 
     def at_schools(self, access: RecordAccess, marks: Iterable[bytes]) -> Iterator[Dispute]:
         """Yield the disputes in the portfolios of the schools with these marks."""
-        admission = access.admission()
         for alias in (OBJECTIONS_ALIAS + mark.hex() for mark in marks):
-            objections = [*admission.all_found_by(alias), *access.journal.pending_under(aliases_of, alias)]
+            objections = access.all_found_by(alias)
             by_hash = {objection.hash: objection for objection in objections}
             for pseudonym in {objection.pseudonym for objection in objections}:
                 for record_hash, objection_hash in self._open_objections(access, pseudonym).items():

@@ -9,7 +9,7 @@ is known by the next day.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ledger import codec
@@ -17,9 +17,6 @@ from ledger.governance.authorization import Author
 from node.record_store.erasures import JournalPosition
 from node.records.read import RecordAccess
 
-NEW_BYTES_MAX = 256 * 1024
-"""Most of the journal that is read for a question, some 2,700 records. A question about all entries of an old
-school costs about the same."""
 _DIGEST_BYTES = 32
 _POSITION_BYTES = 8
 
@@ -37,20 +34,19 @@ class NewsCursors:
         journal = self.access.bodies.erasure_journal
         return self._format(journal.position_at(journal.size))
 
-    def erased_since(self, cursor: bytes) -> Sequence[bytes] | None:
-        """Return the hashes of all records erased after a cursor; None if it does not hold, or they are
-        many."""
+    def erased_since(self, cursor: bytes, erased: Mapping[bytes, int]) -> set[bytes] | None:
+        """Return the entries of ``erased`` (`ErasedEntries.of`) that lost records after a cursor; None if the
+        cursor does not hold."""
         if len(cursor) != _DIGEST_BYTES + _POSITION_BYTES:
             return None
         journal = self.access.bodies.erasure_journal
         offset = int.from_bytes(self.access.data_keys.masked(cursor[:_DIGEST_BYTES], cursor[_DIGEST_BYTES:]))
-        if not 0 <= journal.size - offset <= NEW_BYTES_MAX:
+        if not self.access.erased_entries.start <= offset <= journal.size:
             return None
         position = journal.position_at(offset)
         if self._format(position) != cursor:
             return None
-        erased = journal.since(position)
-        return erased.records + erased.misfiled
+        return {entry_id for entry_id, before in erased.items() if before > offset}
 
     def _format(self, position: JournalPosition) -> bytes:
         """Return a keyed hash of everything for which the cursor holds, followed by the encrypted

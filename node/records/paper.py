@@ -7,6 +7,7 @@ before. Staff are told why a request is refused; families are not.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
@@ -20,6 +21,7 @@ from ledger.records.access import Anybody
 from ledger.records.family import RequestedRecord
 from ledger.records.paper import (
     DAYS_TO_CONFIRM,
+    HASH_BYTES,
     NUMBER_DIGITS,
     TAKES_TWO,
     is_backdated,
@@ -49,11 +51,11 @@ from node.records.read import RecordAccess
 from pledger.protocol.environment import HOUR_MS
 
 WAITING_MAX = 256
-"""Largest number of requests by a member of staff that wait for a colleague. Each answer about them decrypts
-all of them."""
+"""Largest number of requests by a member of staff that wait for a colleague."""
 DAYS_TO_RESEND = 30
 """Days after a loss in which staff can resend a request that shares, destroys or gives a slip. The signer of
 a confirmation chooses its date, so without an end she could revive a lapsed form at any time."""
+_NUMBER = re.compile(f"[0-9a-f]{{{NUMBER_DIGITS}}}")
 _QUEUED = "queued"
 _HOURS_A_DAY = 24
 _SALT_DOMAIN = b"pledger/request-salt/v1\x00"
@@ -142,7 +144,7 @@ class PaperRequests:
         is_waiting = [breach.detail for breach in violations] == [TAKES_TWO] and not is_resent
         if violations and not is_waiting:
             raise Refused(tuple(violations))
-        if is_waiting and self._count_waiting(first.key, hour) >= WAITING_MAX:
+        if is_waiting and journal.count_unconfirmed(first.key, hour // _HOURS_A_DAY) >= WAITING_MAX:
             text = Sentence(
                 "{most} of your requests wait already: ask a colleague to confirm some first", WAITING_MAX
             )
@@ -194,8 +196,10 @@ class PaperRequests:
 
     def unconfirmed(self, request: bytes, hour: int) -> Envelope | None:
         """Return the request with this id if it waits for a second signature."""
-        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
-        return next((envelope for envelope, _ in waiting if envelope.id == request), None)
+        if len(request) != HASH_BYTES:
+            return None
+        waiting = self.access.journal.unconfirmed(request, hour // _HOURS_A_DAY)
+        return next((envelope for envelope, _ in waiting), None)
 
     def _staff(self, key: bytes, hour: int) -> Author:
         """Return the member of staff who signed a request earlier; raise `Refused` if the right has ended."""
@@ -211,12 +215,14 @@ class PaperRequests:
         A form that takes an act back comes with this act. If a colleague made the request, the family learns
         who saw it.
         """
-        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
+        if (digits := _NUMBER.match(number)) is None:
+            raise _refused(_NOTHING_WAITS)
+        waiting = self.access.journal.unconfirmed(bytes.fromhex(digits[0]), hour // _HOURS_A_DAY)
         matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
-        if len(number) >= NUMBER_DIGITS and not matches:
+        if not matches:
             withdrawal, wrong = self._find_misfiled(number[:NUMBER_DIGITS], author)
             return {"misfiled": withdrawal.hash, "pseudonym": withdrawal.pseudonym, "kind": wrong.kind}
-        if len(number) < NUMBER_DIGITS or len(matches) != 1:
+        if len(matches) != 1:
             raise _refused(_NOTHING_WAITS)
         [(first, last)] = matches
         portfolio = self._portfolio(pseudonym_of(first), author)
@@ -229,10 +235,6 @@ class PaperRequests:
         answer = {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
         taken_back = held.live.get(act.supersedes or b"")
         return answer | ({"taken_back": [taken_back.owner_part, taken_back.shown_part]} if taken_back else {})
-
-    def _count_waiting(self, key: bytes, hour: int) -> int:
-        """Return how many requests of a member of staff wait for a colleague."""
-        return sum(request.key == key for request, _ in self.access.journal.unconfirmed(hour // _HOURS_A_DAY))
 
     def _find_misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
         """Find by number the withdrawal of a record about the wrong pupil; return it and the record."""
@@ -259,7 +261,7 @@ class PaperRequests:
         if self.access.contents.stolen_among([withdrawal]):
             raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
         ErasureProofs(access=self.access).keep_confirmed(withdrawal, asked)
-        self.access.bodies.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
+        self.access.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
 
     def family_overview(self, asked: Envelope, author: Author, pseudonym: bytes, hour: int) -> dict[str, Any]:

@@ -90,7 +90,7 @@ class Retention:
         would decrypt all portfolios. A crash in between loses only that time.
         """
         summaries = self.access.admission().summaries_without(records, self.access.contents.record_schema)
-        self.access.bodies.erase(record.hash for record in records)
+        self.access.erase(record.hash for record in records)
         self.access.bodies.put_summaries(summaries)
 
     def _find_expired(

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterable, Sequence, Set
 from dataclasses import asdict, dataclass, replace
-from functools import cache
 from typing import Any
 
 from ledger.days import day_of
@@ -44,15 +43,12 @@ class StaffQuestions:
 
     def news(self, author: Author, news: NewsQuestion, day: int) -> dict[str, Any]:
         """Answer a question for news, and name the school's other entries about which there are news."""
-        disputes, asked = self._disputes(author, news), set(news.entries)
+        marks = self._marks_of(author, news.schools)
+        disputes, asked = self._disputes(author, marks), set(news.entries)
         cursors = NewsCursors(access=self.access, author=author, day=day)
-        changed = None
-        if (erased := cursors.erased_since(news.since)) is not None:
-            entries = set(self.access.bodies.entries_of(set(erased)).values())
-            changed = {
-                *self._entries_of_school(author, list(entries)),
-                *(entry_id for entry_id, _ in disputes),
-            }
+        changed = cursors.erased_since(news.since, self._erased_entries(author))
+        if changed is not None:
+            changed.update(entry_id for entry_id, _ in disputes)
         return {
             "destroyed": b"".join(self._destroyed(author, news)),
             "disputed": sorted(
@@ -65,11 +61,28 @@ class StaffQuestions:
                 for entry_id, (record, objection) in disputes
                 if entry_id in asked
             ),
-            "hidden": b"".join(self.access.hidden(author, day_of(day))),
+            "hidden": b"".join(self.access.hidden(author, marks, day_of(day))),
             "declined": b"".join(self.access.declined(author, news.pseudonyms)),
             "cursor": cursors.current(),
             "changed": None if changed is None else b"".join(sorted(changed)),
         }
+
+    def _marks_of(self, author: Author, schools: Iterable[bytes]) -> set[bytes]:
+        """Return the marks of the author's schools. Only an issuer writes at the other ``schools`` too."""
+        scopes = opened_scopes(self.access.bodies, author)
+        marks = {mark_of(scope.unit) for scope in scopes}
+        return marks.union(schools) if any(scope.is_issuer for scope in scopes) else marks
+
+    def _erased_entries(self, author: Author) -> dict[bytes, int]:
+        self.access.follow_erasures()
+        return self.access.erased_entries.of(self._keys_of_school(author))
+
+    def _keys_of_school(self, author: Author) -> set[bytes]:
+        """Return the author's key, and all that ever had a right at the author's schools, even if revoked."""
+        units = {scope.unit for scope in opened_scopes(self.access.bodies, author)}
+        indexed = self.access.keys_at(units)  # also by grants that a repair has dropped
+        keys = {key for key in indexed if any(scope.unit in units for scope in self._scopes_ever(key))}
+        return keys | {author.key}
 
     def _destroyed(self, author: Author, news: NewsQuestion) -> list[bytes]:
         """Return the hashes of the erased records in the entries that a school asks about."""
@@ -77,16 +90,13 @@ class StaffQuestions:
         entries = self._entries_of_school(author, bodies.with_lost_bodies(news.entries))
         return [name for entry_id in entries for name in bodies.destroyed_of(entry_id)]
 
-    def _disputes(self, author: Author, news: NewsQuestion) -> list[tuple[bytes, Dispute]]:
+    def _disputes(self, author: Author, marks: Set[bytes]) -> list[tuple[bytes, Dispute]]:
         """Return the disputes of the school's records that ``author`` may read, each with the id of its
         entry.
 
         So staff who signed a pupil's award do not learn of an objection to a mark.
         """
         scopes, record_schema = opened_scopes(self.access.bodies, author), self.access.contents.record_schema
-        marks = {mark_of(scope.unit) for scope in scopes}
-        if any(scope.is_issuer for scope in scopes):  # an issuer writes in the portfolios of other schools
-            marks.update(news.schools)
         disputes = [
             dispute
             for dispute in self.disputes.at_schools(self.access, marks)
@@ -103,7 +113,7 @@ class StaffQuestions:
         state, bodies = self.access.sequencer.state, self.access.bodies
         units = {scope.unit for scope in opened_scopes(bodies, author)}
         rows = []
-        for key in self.access.grants.keys_at(units, state.authority, bodies):
+        for key in self.access.keys_at(units):
             holder = judge_author(state.authority, key, day=day, index=state.size)
             if not isinstance(holder, Author):
                 continue
@@ -134,20 +144,10 @@ class StaffQuestions:
         )
 
     def _entries_of_school(self, author: Author, entries: Sequence[bytes]) -> list[bytes]:
-        """Return the ids of the ``entries`` signed by ``author`` or by a colleague at the same
-        school.
-
-        Colleagues have copies of each other's entries. A key still counts after it was lost or revoked.
-        """
-        units = {scope.unit for scope in opened_scopes(self.access.bodies, author)}
-
-        @cache
-        def is_of_school(key: bytes) -> bool:
-            """Return whether a key is the author's, or ever had a right at a school of the author."""
-            return key == author.key or any(scope.unit in units for scope in self._scopes_ever(key))
-
+        """Return the ids of the ``entries`` signed at the author's school. Colleagues have copies of them."""
+        keys = self._keys_of_school(author) if entries else set()
         leaves = ((entry_id, self.access.sequencer.leaf_of(entry_id)) for entry_id in entries)
-        return [entry_id for entry_id, leaf in leaves if leaf and is_of_school(leaf.header.author)]
+        return [entry_id for entry_id, leaf in leaves if leaf and leaf.header.author in keys]
 
     def _scopes_ever(self, key: bytes) -> list[Scope]:
         """Return the rights of all grants of a key, also of those that have ended or were revoked."""

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from ledger.records.record import Record
-from node.records import news_cursor
+from node.records import erased_entries
 from node.records.read import RecordAccess
 from node.records.staff_questions import StaffQuestions
 from pledger.protocol import signed_request
@@ -102,7 +102,7 @@ def test_a_cursor_that_does_not_hold_leads_to_a_question_about_all_entries(
     if reason == "other rights":
         school.take(school.agency.grant("clerk", unit="school-2"))
     elif reason == "many erasures":
-        monkeypatch.setattr(news_cursor, "NEW_BYTES_MAX", 10)
+        monkeypatch.setattr(erased_entries, "NEW_BYTES_MAX", 10)
     elif reason == "garbage":
         listener.cursor = replace(listener.cursor, since=bytes(len(listener.cursor.since)))
     assert listener.hear(NOW_MS + MS_PER_DAY * (reason == "next day")).destroyed == {marks[0].hash}
