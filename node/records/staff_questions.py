@@ -6,6 +6,7 @@ from collections.abc import Container, Iterable, Sequence, Set
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
+from ledger import codec
 from ledger.days import day_of
 from ledger.errors import Refused, Violation
 from ledger.governance.authorization import Author, judge_author, last_day_without_gap, valid_grants
@@ -17,7 +18,7 @@ from ledger.rules import violation
 from ledger.schema.record_types import is_withdrawal
 from ledger.schema.vocabulary import MISFILED, Scope
 from ledger.sentence import Sentence, pack
-from node.contents.admission import opened_scopes
+from node.contents.admission import DECLINING_ALIAS, opened_scopes
 from node.records.disputes import Dispute, Disputes
 from node.records.news_cursor import NewsCursors
 from node.records.read import RecordAccess, may_read_own
@@ -66,6 +67,35 @@ class StaffQuestions:
             "cursor": cursors.current(),
             "changed": None if changed is None else b"".join(sorted(changed)),
         }
+
+    def digest(self, author: Author, schools: Iterable[bytes], losses: object, day: int) -> dict[str, Any]:
+        """Return a hash that changes with anything that an idle office asks about, and the colleagues' keys.
+
+        Only public facts and the answers that this author would get enter the hash. So it shows nothing of
+        other schools. ``losses`` is the answer to the action of that name.
+        """
+        access, authority = self.access, self.access.sequencer.state.authority
+        assert authority.card is not None, "staff ask only an opened log"
+        marks, keys = self._marks_of(author, schools), self.colleague_keys(author, day)
+        own_marks = sorted(self._marks_of(author, ()))
+        wishes = (act for mark in own_marks for act in access.all_found_by(DECLINING_ALIAS + mark.hex()))
+        declining = sorted({act.pseudonym for act in wishes})
+        disputes = self._disputes(author, marks)
+        facts = {
+            "day": day,
+            "cards": [authority.card.hash, len(authority.adopts), len(authority.rosters)],
+            "thefts and repairs": access.bodies.summaries.forgotten,
+            "missing": int(bool(access.contents.missing_bodies)),
+            "newest": list(access.sequencer.newest.of(author.key) or ()),
+            "losses": losses,
+            "keys": keys,
+            "erased": [max(self._erased_entries(author).values(), default=0), access.erased_entries.start],
+            "disputed": sorted([record.hash, objection.hash] for _, (record, objection) in disputes),
+            "hidden": access.hidden(author, marks, day_of(day)),
+            "declined": [declining, access.declined(author, declining)],
+        }
+        # Keyed, because the offsets in the erasure journal would show how much other schools erase.
+        return {"digest": access.data_keys.identity_tag(author.key, codec.encode(facts)), "keys": keys}
 
     def _marks_of(self, author: Author, schools: Iterable[bytes]) -> set[bytes]:
         """Return the marks of the author's schools. Only an issuer writes at the other ``schools`` too."""

@@ -201,6 +201,7 @@ def ask_for_news(meter: Meter, own: list[Family], others: list[Family]) -> None:
     meter.run("news: of an issuer", partial(news, "coach", NewsCursor()))
     Retention(access=region.node.records.requests.access).destroy([family.marks.pop() for family in others])
     meter.run("news: after erasures elsewhere", partial(news, region.staff(1).name, cursor))
+    meter.staff("digest", schools=[])
 
 
 def submit(meter: Meter, family: Family) -> None:

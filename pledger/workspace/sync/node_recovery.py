@@ -59,11 +59,12 @@ def ask_and_keep(
         raise
 
 
-def fetch_losses(session: Session) -> LossReport:
-    """Ask whether the node has lost data; store and return its report, or without an answer the last one."""
+def fetch_losses(session: Session) -> bool:
+    """Ask whether the node has lost data, and store its `LOSS_REPORT`; return whether it answered."""
     with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
         LOSS_REPORT.refresh(session.store, session.ask(ask_losses, LOOK_TIMEOUT_S))
-    return LOSS_REPORT.read(session.store)
+        return True
+    return False
 
 
 def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> None:

@@ -25,7 +25,9 @@ from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 
 MARK = ANNA[2]
 LEFT = "node.left"
-READS = "read backup newest scopes keys query ended destroyed news see slip_state shown family portfolio"
+READS = (
+    "read backup newest scopes keys query ended destroyed news digest see slip_state shown family portfolio"
+)
 GO_ON = f"{READS} erasures waiting open dispute restrict erase withdraw end_link end_slip"
 AFTER_A_LOSS = "losses resend resent slips confirm_slips"
 END = "check award prove certificate allow slip"

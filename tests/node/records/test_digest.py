@@ -1,0 +1,89 @@
+"""The digest changes with everything that an idle office has to hear of, and with nothing else."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from ledger.records.rights import mark_of
+from tests.support.agencies import found_agencies, mark
+from tests.support.region import Family, Region, answered, unit_of
+from tests.support.roster_versions import later_roster, sign
+from tests.support.school import MARKS, Staff
+from tests.support.staff_requests import MS_PER_DAY
+
+
+@pytest.fixture
+def region(tmp_path: Path) -> Iterator[Region]:
+    agency = found_agencies(tmp_path)["district"]
+    made = Region(agency, agency.node(), keys_per_school=2)
+    made.add_schools(2)
+    yield made
+    made.node.close()
+
+
+def opened_family(region: Region, school: int) -> Family:
+    [family] = region.enrol(school)
+    region.open_slip(family)
+    return family
+
+
+def digest_of(person: Staff, *schools: int) -> object:
+    return answered(person.ask("digest", schools=[mark_of(unit_of(school)) for school in schools]))["digest"]
+
+
+def add_roster(region: Region, _: Family) -> None:
+    second = later_roster(region.agency.world, recovery_key=region.node.rosters[-1].recovery_key)
+    region.node.replicas.add_roster((second.raw, sign(second, ["district", "recovery"])))
+
+
+def next_day(region: Region, _: Family) -> None:
+    region.now_ms += MS_PER_DAY
+
+
+AT_SCHOOL: dict[str, Callable[[Region, Family], object]] = {
+    "entry": lambda at, of: at.take(at.entry(of.school, mark(of.name, "art", school=unit_of(of.school)))),
+    "objection": lambda at, of: at.parent(of).ask("dispute", record=of.marks[0].hash, reason="wrong_fact"),
+    "request to erase": lambda at, of: at.parent(of).ask("erase", **MARKS),
+    "declining": lambda at, of: at.parent(of).ask("restrict", scope="recording"),
+    "erasure": lambda at, of: at.node.stores.bodies.erase([of.marks[1].hash]),
+    "grant": lambda at, of: at.take(at.grants(of.school, [7])),
+    "revocation": lambda at, of: at.take(at.agency.revoke(at.staff(of.school, 1).name)),
+}
+EVERYWHERE: dict[str, Callable[[Region, Family], object]] = {
+    "loss": lambda at, _: at.note_loss(),
+    "lost bodies": lambda at, _: at.node.contents.ask_for_bodies([bytes(32)]),
+    "roster": add_roster,
+    "day": next_day,
+}
+
+
+@pytest.mark.parametrize("event", [*AT_SCHOOL, *EVERYWHERE])
+def test_the_digest_changes_with_each_kind_of_news(region: Region, event: str) -> None:
+    family = opened_family(region, 1)
+    before = digest_of(region.staff(1))
+    assert digest_of(region.staff(1)) == before
+    (AT_SCHOOL | EVERYWHERE)[event](region, family)
+    assert digest_of(region.staff(1)) != before
+
+
+def test_a_wish_changes_the_digest_even_if_it_is_logged_before_the_next_question(region: Region) -> None:
+    parent, digests = region.parent(opened_family(region, 1)), [digest_of(region.staff(1))]
+    wish = answered(parent.ask("restrict", scope="recording"))["record"]
+    region.next_hour()
+    digests.append(digest_of(region.staff(1)))
+    answered(parent.ask("withdraw", record=wish))
+    region.next_hour()
+    assert digests[0] != digests[1] != digest_of(region.staff(1))
+
+
+def test_the_digest_shows_nothing_of_a_school_that_the_asker_names(region: Region) -> None:
+    family = opened_family(region, 2)
+    region.take(region.agency.grant("coach", unit="club", is_issuer=True))
+    outsiders = region.staff(1), Staff(region.agency, region.node, "coach")
+    before = [digest_of(person, 2) for person in outsiders]
+    for event in AT_SCHOOL.values():
+        event(region, family)
+    assert [digest_of(person, 2) for person in outsiders] == before
