@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 from ledger.errors import Conflict, LedgerError, StoreError
 from node.directory.rosters import Rosters
@@ -19,6 +20,8 @@ from node.store.database import Database
 from node.store.lease import Lease
 from node.store.log_stores import LogStores
 from pledger.base import jsonlog
+
+Result = TypeVar("Result")
 
 
 class Stores(LogStores):
@@ -72,6 +75,11 @@ class Stores(LogStores):
         if self._changes == before:
             self.database.maintain()
             self.keys_database.maintain()
+
+    def run_impatiently(self, function: Callable[..., Result], *arguments: object) -> Result:
+        """Call a function whose checkpoints hardly wait for a backup, because they are tried again later."""
+        with self.database.impatient(), self.keys_database.impatient():
+            return function(*arguments)
 
     def finish_erasures(self) -> None:
         """Finish the erasures that a crash interrupted.
