@@ -7,6 +7,8 @@ Rules:
   (`node.record_store.wrapping_keys`). To erase a data key, the store decrypts the row, replaces the key by
   zeros, and encrypts the row again with a new nonce. A truncating checkpoint then removes both copies of the
   old row that SQLite has. A key of zeros means "erased" and is never used to encrypt.
+- A new wrapping key takes over in many transactions. Until the last, ``rewrapping_from`` names the oldest key
+  that may still encrypt a row, and each key since then is tried. So a copy from any moment opens.
 - The numbers of the rows are random. If an older copy of ``keys.db`` is restored, the store never gives a new
   key the number of a key that the copy lacks. So the bodies of lost keys are missing, and are never decrypted
   with a wrong key.
@@ -18,6 +20,7 @@ tells whether both databases belong together.
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import hmac
 from collections.abc import Callable, Iterable, Sequence
@@ -31,8 +34,9 @@ from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import MARK_BYTES
 from node.record_store import erasures
-from node.record_store.wrapping_keys import WrappingKeys
+from node.record_store.wrapping_keys import MASTER, WrappingKeys
 from node.store.database import Damaged, Database, Schema, batches
+from node.turns import Steps, finish
 
 Random: TypeAlias = Callable[[int], bytes]
 """Function that returns the given number of random bytes: ``os.urandom``, or a generator with a seed in a
@@ -74,6 +78,7 @@ SCHEMA = Schema(
             "fingerprint BLOB, wrapping_key INTEGER NOT NULL DEFAULT 0)",
             *erasures.TABLES,
         ),
+        ("ALTER TABLE tag_secrets ADD COLUMN rewrapping_from INTEGER",),
     ),
 )
 
@@ -121,13 +126,16 @@ class KeyStore:
         self._mask_key = hmac.digest(pseudonym, _MASK_LABEL, "sha256")
         self._pseudonym_mac = hashlib.blake2b(key=pseudonym, digest_size=TAG_BYTES)
         self._identity_mac = hashlib.blake2b(key=identity, digest_size=TAG_BYTES)
-        if is_read_only:
-            self._under, self._wrapping_key = self._present_wrapping_key()
-        else:
+        self._wrapping.load()
+        self._read_wrapping_numbers()
+        if not is_read_only:
             self._store_fingerprint()
-            self._rewrap_if_old()
+            self._check_newest()
+            finish(self._rewrap_if_old())
+        elif self._lacks_wrapping_key:
+            raise StoreError("{path}: it lacks the key that opens keys.db", self._wrapping.path)
 
-    def rotate_if_due(self, day: int, erased: int) -> None:
+    def rotate_if_due(self, day: int, erased: int) -> Steps[None]:
         """Replace the key that encrypts all data keys if that is due on ``day``; destroy expired ones.
 
         ``erased`` is the length of the erasure journal in bytes.
@@ -135,8 +143,7 @@ class KeyStore:
         self._wrapping.note_erased(erased, day)
         if self._wrapping.is_due(day):
             self._wrapping.add(erased)
-        if self._under != self._wrapping.newest:  # also after an attempt that failed on a full disk
-            self._rewrap_if_old()
+        yield from self._rewrap_if_old()  # also after an attempt that failed or was stopped
         self._wrapping.destroy_old(day)
 
     def backup_secret(self, staff_key: bytes, number: int) -> tuple[int, bytes | None]:
@@ -255,10 +262,10 @@ class KeyStore:
                 opened = _SECRETS_LABEL + self._random(2 * KEY_BYTES)
                 self.database.write(
                     "INSERT INTO tag_secrets (id, sealed) VALUES (1, ?)",
-                    (self._seal(opened, self._wrapping.master),),
+                    (self._seal(opened, MASTER),),
                 )
         else:
-            opened = self._unseal(row[0], self._wrapping.master)
+            opened = self._unseal(row[0], [MASTER])
         secrets = opened.removeprefix(_SECRETS_LABEL)
         return secrets[:KEY_BYTES], secrets[KEY_BYTES:]
 
@@ -275,57 +282,63 @@ class KeyStore:
                 self.database.write("UPDATE tag_secrets SET fingerprint = ?", (self.fingerprint,))
             self.database.checkpoint()
 
-    def _present_wrapping_key(self) -> tuple[int, bytes]:
-        """Return number and secret of the wrapping key that encrypts the stored rows."""
-        self._wrapping.load()
-        number = wrapping_number(self.database)
-        key = self._wrapping.key(number)
-        if key is None:
-            raise StoreError("{path}: it lacks the key that opens keys.db", self._wrapping.path)
-        return number, key
+    def _read_wrapping_numbers(self) -> None:
+        """Read which wrapping keys may encrypt a stored row."""
+        [(newest, oldest)] = self.database.rows(
+            "SELECT wrapping_key, coalesce(rewrapping_from, wrapping_key) FROM tag_secrets"
+        )
+        self._under = range(oldest, newest + 1)
 
-    def _rewrap_if_old(self) -> None:
-        """Encrypt the stored data keys again with the newest wrapping key, unless they already are.
+    @property
+    def _lacks_wrapping_key(self) -> bool:
+        return any(self._wrapping.key(number) is None for number in self._under)
 
-        If ``keys.db`` is so old a copy that its wrapping key is destroyed, delete all rows. The authors of
-        the entries then send the bodies again (`node.record_store.lost_keys`).
-        """
-        self._wrapping.load()
-        under = wrapping_number(self.database)
-        if under > self._wrapping.newest:
+    def _check_newest(self) -> None:
+        """Raise `StoreError` if the wrapping keys are older than the database; create the very first."""
+        if self._under[-1] > self._wrapping.newest:
             raise StoreError(
                 "{path}: gone, or older than keys.db: put its newest copy in place, or no record opens",
                 self._wrapping.path,
             )
         if self._wrapping.newest == 0:
             self._wrapping.add(0)
-        new, old = self._wrapping.key(self._wrapping.newest), self._wrapping.key(under)
-        assert new is not None, "the newest is never destroyed"
-        is_older = under != self._wrapping.newest
-        if is_older:
-            self._rewrap(old, new)
-        self._under, self._wrapping_key = self._wrapping.newest, new
-        if is_older:  # last, because it fails while a backup reads the database
-            self.database.checkpoint()
 
-    def _rewrap(self, old: bytes | None, new: bytes) -> None:
-        """Decrypt all data keys with ``old`` and encrypt them with ``new``; without ``old``, delete them.
+    def _rewrap_if_old(self) -> Steps[None]:
+        """Encrypt the stored data keys again with the newest wrapping key, unless they already are.
 
-        This takes two seconds for a million records.
+        If ``keys.db`` is so old a copy that its wrapping key is destroyed, delete the rows under that key.
+        The authors of the entries then send the bodies again (`node.record_store.lost_keys`).
         """
-        last = -1
+        if self._under[0] == self._wrapping.newest:
+            return
+        self._note_wrapping(rewrapping_from=self._under[0])
+        query = "SELECT row_number, sealed FROM data_keys WHERE row_number > ? ORDER BY row_number"
+        for rows in self.database.rows_after(query, after=-1):
+            with self.database.transaction():
+                for row, sealed in rows:
+                    self._rewrap(row, sealed)
+            self.database.maintain()  # or a single commit would have to copy a WAL with all rows
+            yield
+        self._note_wrapping(rewrapping_from=None)
+        self.database.checkpoint()  # last, because it fails while a backup reads the database
+
+    def _note_wrapping(self, *, rewrapping_from: int | None) -> None:
+        """Store that rows are encrypted with the newest wrapping key from now on."""
+        command = "UPDATE tag_secrets SET wrapping_key = ?, rewrapping_from = ?"
         with self.database.transaction():
-            if old is None:
-                self.database.write("DELETE FROM data_keys")
-            while rows := self.database.rows(
-                "SELECT row_number, sealed FROM data_keys WHERE row_number > ? ORDER BY row_number LIMIT ?",
-                (last, ROWS_OPEN_MAX),
-            ):
-                assert old is not None
-                wrapped = [(self._seal(self._unseal(sealed, old), new), row) for row, sealed in rows]
-                self.database.write_many("UPDATE data_keys SET sealed = ? WHERE row_number = ?", wrapped)
-                last = rows[-1][0]
-            self.database.write("UPDATE tag_secrets SET wrapping_key = ?", (self._wrapping.newest,))
+            self.database.write(command, (self._wrapping.newest, rewrapping_from))
+        self._read_wrapping_numbers()
+
+    def _rewrap(self, row: int, sealed: bytes) -> None:
+        try:
+            self._write_row(row, self._unseal(sealed, self._under))
+        except Damaged:
+            if not self._lacks_wrapping_key:
+                raise
+            self.database.write("DELETE FROM data_keys WHERE row_number = ?", (row,))
+
+    def _write_row(self, row: int, opened: bytes) -> None:
+        self.database.upsert("data_keys", row_number=row, sealed=self._seal(opened, self._under[-1]))
 
     def _make_rows(self, count: int) -> list[DataKey]:
         """Create and store ``count`` rows of random data keys, and return the keys."""
@@ -333,11 +346,7 @@ class KeyStore:
         with self.database.transaction():
             for _ in range(count):
                 row, row_keys = self._unused_row(), self._draw_keys()
-                opened = row.to_bytes(8, "big") + b"".join(row_keys)
-                self.database.write(
-                    "INSERT INTO data_keys (row_number, sealed) VALUES (?, ?)",
-                    (row, self._seal(opened, self._wrapping_key)),
-                )
+                self._write_row(row, row.to_bytes(8, "big") + b"".join(row_keys))
                 keys += [DataKey(row << SLOT_BITS | slot, key) for slot, key in enumerate(row_keys)]
         return keys
 
@@ -384,7 +393,7 @@ class KeyStore:
 
     def _decrypt_row(self, row: int, sealed: bytes) -> bytes:
         """Return the number and the keys in an encrypted row, as bytes."""
-        opened = self._unseal(sealed, self._wrapping_key)
+        opened = self._unseal(sealed, self._under)
         if len(opened) != 8 + KEYS_PER_ROW * KEY_BYTES or opened[:8] != row.to_bytes(8, "big"):
             raise Damaged(
                 "{path}: row {row} holds the keys of another row: the file was tampered with; "
@@ -404,29 +413,28 @@ class KeyStore:
             if slot < KEYS_PER_ROW:
                 blanked[8 + slot * KEY_BYTES : 8 + (slot + 1) * KEY_BYTES] = _BLANK
         del self._open_rows[row]
-        self.database.write(
-            "UPDATE data_keys SET sealed = ? WHERE row_number = ?",
-            (self._seal(bytes(blanked), self._wrapping_key), row),
-        )
+        self._write_row(row, bytes(blanked))
 
-    def _seal(self, opened: bytes, key: bytes) -> bytes:
-        """Encrypt ``opened`` with ``key`` and a new nonce."""
+    def _seal(self, opened: bytes, number: int) -> bytes:
+        """Encrypt ``opened`` with the wrapping key ``number`` and a new nonce."""
+        key = self._wrapping.key(number)
+        assert key is not None, "no key is destroyed while rows are written with it"
         return crypto.lock(key, opened, self._random(NONCE_BYTES))
 
-    def _unseal(self, sealed: bytes, key: bytes) -> bytes:
-        """Decrypt ``sealed`` with ``key``; raise `StoreError` if the key does not fit."""
-        try:
-            return crypto.unlock(key, sealed)
-        except VerificationError:
-            raise Damaged(
-                "{path}: the master key of this node does not open it: it is another node's file, "
-                "was wrapped under another master key, or is damaged; put the matching key file "
-                "or database in place",
-                self.database.path,
-            ) from None
+    def _unseal(self, sealed: bytes, numbers: Sequence[int]) -> bytes:
+        """Decrypt ``sealed`` with any of these wrapping keys; raise `Damaged` if none fits."""
+        for key in filter(None, map(self._wrapping.key, numbers)):
+            with contextlib.suppress(VerificationError):
+                return crypto.unlock(key, sealed)
+        raise Damaged(
+            "{path}: the master key of this node does not open it: it is another node's file, "
+            "was wrapped under another master key, or is damaged; put the matching key file "
+            "or database in place",
+            self.database.path,
+        )
 
 
 def wrapping_number(database: Database) -> int:
-    """Return the number of the wrapping key that encrypts a key database; 0 for a new database."""
+    """Return the number of the newest wrapping key that a key database needs; 0 for a new database."""
     [number] = database.row("SELECT wrapping_key FROM tag_secrets") or (0,)
     return int(number)

@@ -35,6 +35,8 @@ is not older can always be restored."""
 GONE_AFTER_DAYS = 30
 """Days from the first erasure until the wrapping key is destroyed. Then no copy from before the erasure can
 be decrypted. Families are told this number."""
+MASTER = 0
+"""The number that stands for the master key."""
 VERSION = 1
 FILE_BYTES_MAX = 4096
 """Largest file. There are at most three keys, unless the clock is very wrong."""
@@ -76,7 +78,7 @@ class WrappingKeys:
         """Return the wrapping key with this number, or None if it was destroyed."""
         return (
             self.master
-            if number == 0
+            if number == MASTER
             else next(
                 (wrapping_key.key for wrapping_key in self._keys if wrapping_key.number == number), None
             )

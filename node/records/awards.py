@@ -28,6 +28,7 @@ from ledger.schema.record_types import applied_kind, kept_until
 from node.records.inventories import Inventories
 from node.records.read import RecordAccess
 from node.store.database import Schema
+from node.turns import Steps
 
 STATUS_PATH = "/award/status/"
 LIST_DAYS = 7
@@ -127,7 +128,7 @@ class Awards:
             self._lists[number] = version, signed
         return signed
 
-    def revoke_outdated(self, hour: int) -> None:
+    def revoke_outdated(self, hour: int) -> Steps[None]:
         """Revoke the signed awards whose records were corrected, withdrawn or erased.
 
         Each award is checked at a fixed hour of the day. A call also checks the awards of the hours
@@ -135,17 +136,21 @@ class Awards:
         """
         database = self.access.database
         first = min(max(self._checked_hour + 1, hour - _HOURS_A_DAY + 1), hour)
-        query = "SELECT record FROM award WHERE hour = ? AND record IS NOT NULL"
-        names = [
-            name for due in range(first, hour + 1) for (name,) in database.rows(query, (due % _HOURS_A_DAY,))
-        ]
-        if ended := [(name,) for name in names if not self._is_in_force(name)]:
-            self._lists.clear()
-            with database.transaction():
-                database.write_many("UPDATE award SET record = NULL WHERE record = ?", ended)
+        query = (
+            "SELECT place, record FROM award WHERE hour = ? AND record IS NOT NULL "
+            "AND place > ? ORDER BY place"
+        )
+        for due in range(first, hour + 1):
+            for rows in database.rows_after(query, due % _HOURS_A_DAY, after=-1):
+                for place, name in rows:
+                    if not (yield from self._is_in_force(name)):
+                        self._lists.pop(place // LIST_SIZE, None)
+                        with database.transaction():
+                            database.write("UPDATE award SET record = NULL WHERE place = ?", (place,))
+                    yield
         self._checked_hour = hour
 
-    def _is_in_force(self, name: bytes) -> bool:
+    def _is_in_force(self, name: bytes) -> Steps[bool]:
         """Return whether a record is neither corrected, withdrawn, erased, nor signed with a stolen key.
 
         A record also counts as live if its key is missing in an older ``keys.db``.
@@ -153,6 +158,7 @@ class Awards:
         record = self.access.held(name)
         if record is None:
             return self.access.bodies.state(name) != "erased"
+        _decrypted = yield from self.access.decrypt_ahead(record.pseudonym)
         is_live = name in self.access.portfolio(record.pseudonym).live
         return is_live and not self.access.contents.signed_by_thief([record])
 

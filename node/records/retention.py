@@ -7,12 +7,15 @@ the node stores a place in the log for each length of time: all records before t
 
 If the clock jumps ahead, the node must not destroy everything. Therefore the schedule advances by a day at
 most in each hour.
+
+Each step reads its place from the database, because a record that is sent again moves the place back.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cache
 from hashlib import sha256
 
 from ledger import codec
@@ -20,12 +23,14 @@ from ledger.days import day_number, day_of
 from ledger.records.record import Record
 from ledger.records.retention import SeenSchema, last_day, schemas_in_force
 from ledger.schema.record_types import RecordSchema, kept_until
+from node.record_store.access_log import JournalRow
 from node.records.read import RecordAccess
+from node.store.database import step_slices
+from node.turns import Steps, as_long_as
 
-AT_ONCE_MAX = 10_000
-"""Most entries and records that are checked in an hour for each length of time. They take some seconds."""
-FILED_AT_ONCE_MAX = 1_000
-"""Most filed access records that are checked in an hour. They expire in the order of their filing."""
+CHECKED_MAX = 1_000_000
+"""Most records that are checked in an hour for each length of time. They take some minutes, so the next
+hourly entry is not late, and a term's marks of a million pupils are gone within a day."""
 _SCHEDULE = "schedule"
 """Name under which the node stores the day that the schedule has reached."""
 
@@ -52,36 +57,76 @@ class Retention:
             for roster in sorted(rosters.values(), key=lambda roster: roster.version)
         ]
 
-    def destroy_due(self, day: int) -> int:
-        """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""
+    def destroy_due(self, day: int) -> Steps[None]:
+        """Destroy the records whose last day is before ``day`` (days since 1970).
+
+        The work ends if a roster version arrives, because that may keep the records for longer.
+        """
         _, done = self.access.bodies.retention(_SCHEDULE) or (0, day)
         until = min(day, done + 1)
         versions = self.versions(day)
-        doomed = dict[bytes, Record]()
-        progress = [(_SCHEDULE, 0, until)]
-        for months, name in sorted(_search_names(schemas_in_force(versions, until)).items()):
-            place, _ = self.access.bodies.retention(name) or (0, until)
-            place, expired = self._find_expired(versions, months, place, until)
-            doomed |= {record.hash: record for record in expired}
-            progress.append((name, place, until))
-        if doomed:
-            self.destroy(doomed.values())
-        unlogged = self._expired_in_journal(versions, until) if self.access.has_left() else []
-        self.access.journal.destroy(unlogged)
-        self.access.bodies.note_retention(progress)
-        return len(doomed) + len(unlogged)
+        yield from as_long_as(lambda: self.versions(day) == versions, self._advance(versions, until))
 
-    def _expired_in_journal(self, versions: Sequence[SeenSchema], day: int) -> list[Record]:
-        """Return the records that have expired before ``day``, and that a closed log never took.
+    def _advance(self, versions: Sequence[SeenSchema], day: int) -> Steps[None]:
+        """Carry the schedule out up to ``day``."""
+        for months, name in sorted(_search_names(schemas_in_force(versions, day)).items()):
+            checked = 0
+            while checked < CHECKED_MAX and (count := self._check_next(versions, months, name, day)):
+                checked += count
+                yield
+        if self.access.has_left():
+            yield from self._expire_in_journal(versions, day)
+        self.access.bodies.note_retention(_SCHEDULE, 0, day)
+
+    def _check_next(self, versions: Sequence[SeenSchema], months: int, name: str, day: int) -> int:
+        """Check the next records that are older than ``months`` months, and destroy those that have expired
+        before ``day``. Return the number of checked records.
+        """
+        start, _ = self.access.bodies.retention(name) or (0, day)
+        leaf_of, doomed, places = cache(self.access.sequencer.leaf_of), list[Record](), list[int]()
+        for place, record_hash, entry_id in self.access.bodies.records_from(start):
+            leaf = leaf_of(entry_id)
+            if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
+                if day_number(kept_until(months, day_of(leaf.day))) >= day:
+                    break
+                record = self.access.held(record_hash)
+                if record is not None and _has_expired(versions, record, leaf.day, day):
+                    doomed.append(record)
+            places.append(place)
+        if doomed:
+            self.destroy(doomed)
+        if places:
+            self.access.bodies.note_retention(name, places[-1] + 1, day)
+        return len(places)
+
+    def _expire_in_journal(self, versions: Sequence[SeenSchema], day: int) -> Steps[None]:
+        """Destroy the records that have expired before ``day``, and that a closed log never took."""
+        journal = self.access.journal
+        for waiting in step_slices(journal.waiting()):
+            self._destroy_expired_rows(waiting, versions, day)
+            yield
+        after = 0
+        while filed := journal.filed_after(after):
+            if self._destroy_expired_rows(filed, versions, day):
+                break  # filed records expire in the order of their filing
+            after = filed[-1].number
+            yield
+
+    def _destroy_expired_rows(
+        self, rows: Iterable[JournalRow], versions: Sequence[SeenSchema], day: int
+    ) -> int:
+        """Destroy the expired records among rows of the journal; return the number of records that stay.
 
         They count from the next day, because the hourly entry might have come after midnight.
         """
-        journal = self.access.journal
-        return [
-            record
-            for record in (*journal.pending(), *journal.oldest_filed(FILED_AT_ONCE_MAX))
-            if (last := last_day(versions, record, self.access.unlogged_day(record) + 1)) and last < day
+        records = {number: record for number, record in rows if record is not None}
+        expired = [
+            number
+            for number, record in records.items()
+            if _has_expired(versions, record, self.access.unlogged_day(record) + 1, day)
         ]
+        self.access.journal.destroy_rows(expired)
+        return len(records) - len(expired)
 
     def destroy(self, records: Collection[Record]) -> None:
         """Destroy records, and store again those summaries of their pupils that do not depend on them.
@@ -93,29 +138,10 @@ class Retention:
         self.access.erase(record.hash for record in records)
         self.access.bodies.put_summaries(summaries)
 
-    def _find_expired(
-        self, versions: Sequence[SeenSchema], months: int, place: int, day: int
-    ) -> tuple[int, list[Record]]:
-        """Find the records that have expired before ``day``, in the entries older than ``months`` months.
 
-        The search begins at ``place``. Returns the place for the next search, and the records.
-        """
-        doomed, looked_at = list[Record](), 0
-        for position, entry_id in self.access.bodies.entries_from(place):
-            leaf = self.access.sequencer.leaf_of(entry_id)
-            if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
-                if day_number(kept_until(months, day_of(leaf.day))) >= day:
-                    return position, doomed
-                records = self.access.bodies.records_of(entry_id)
-                for record in filter(None, (self.access.held(record_hash) for _, record_hash in records)):
-                    last = last_day(versions, record, leaf.day)
-                    if last is not None and last < day:
-                        doomed.append(record)
-                looked_at += len(records)
-            looked_at, place = looked_at + 1, position + 1
-            if looked_at >= AT_ONCE_MAX:
-                break
-        return place, doomed
+def _has_expired(versions: Sequence[SeenSchema], record: Record, written_on: int, day: int) -> bool:
+    last = last_day(versions, record, written_on)
+    return last is not None and last < day
 
 
 def _search_names(record_schemas: Iterable[RecordSchema]) -> dict[int, str]:

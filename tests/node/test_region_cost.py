@@ -27,6 +27,7 @@ from node.record_store.access_log import AccessJournal
 from node.records.actions import ACTIONS
 from node.records.retention import Retention
 from node.store.sqlite import SqliteDatabase
+from node.turns import finish
 from pledger.protocol.entries import format_batch
 from pledger.protocol.messages import ProblemDocument, Request
 from pledger.protocol.restore import Resend, SlipList, StaffRequest
@@ -308,7 +309,7 @@ def grant_elsewhere(region: Region) -> None:
 
 def start_again(region: Region) -> None:
     region.restart()
-    region.node.records.note_waiting_schools(HOUR)  # the first upkeep of the service
+    finish(region.node.records.note_waiting_schools(HOUR))  # the first upkeep of the service
 
 
 @pytest.mark.parametrize("before", [grant_elsewhere, pytest.param(start_again, marks=pytest.mark.slow)])

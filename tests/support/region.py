@@ -18,6 +18,7 @@ from ledger.records.requests import KEY_KIND
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import slip_key
 from node.record_store.losses import Loss
+from node.turns import finish
 from pledger.protocol.submission import Submission
 from tests.support.agencies import mark, records_of
 from tests.support.links import OF_FAMILY, terms
@@ -163,5 +164,5 @@ class Region(LocalAgency):
         place = Place(1, self.node.own.sequencer.state.size)
         loss = Loss(id=seed(f"loss {next(self._numbers)}"), day=DAY, since=0, place=place)
         self.node.stores.losses.note(loss)
-        self.node.records.note_waiting_schools(self.now_ms // HOUR_MS)
+        finish(self.node.records.note_waiting_schools(self.now_ms // HOUR_MS))
         return loss

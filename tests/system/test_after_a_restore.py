@@ -26,6 +26,7 @@ from ledger.records.slip import link_key, slip_key
 from node.record_store.losses import Loss, Losses
 from node.records.repeated_erasures import RepeatedErasures
 from node.service.node import Node
+from node.turns import finish
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.restore import RESENT_MAX
@@ -114,7 +115,7 @@ class District:
             with node.stores.database.transaction():
                 node.stores.journal.set_entry_made(0)  # the hourly entry is due
             node.records.enter_journal(int(time.time() * 1000))
-            assert node.records.requests.families.erase_due(day_number(today()) + 7) == 1
+            assert finish(node.records.requests.families.erase_due(day_number(today()) + 7)) == 1
         self.serve()
 
     def proof_about(self, local_id: str) -> ErasureProof:
@@ -256,7 +257,7 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
     with stopped_node(district.agency, district.nodes) as node:
         add_proof(node, proof, days=30, since=2)  # the backup would know the request
         add_proof(node, proof, days=6, since=0)  # the family could still take the request back
-        RepeatedErasures(access=node.records.requests.access).apply_kept({mark_of("school-1")})
+        finish(RepeatedErasures(access=node.records.requests.access).apply_kept({mark_of("school-1")}))
         assert node.stores.bodies.state(mark) == "held"
         add_proof(node, proof, days=7, since=0)
         assert node.stores.bodies.state(mark) == "erased"

@@ -8,6 +8,7 @@ import json
 
 from ledger.records import credential
 from node.records.awards import Awards
+from node.turns import finish
 from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, BORIS, Parent, School, opened
@@ -41,7 +42,7 @@ def test_an_award_has_one_place_until_its_record_ends(school: School, parent: Pa
     awards: Awards = school.node.records.requests.awards
     database = school.node.records.requests.access.database
     for hour in range(24):
-        awards.revoke_outdated(HOUR + hour)
+        finish(awards.revoke_outdated(HOUR + hour))
     assert database.rows("SELECT place, record FROM award") == [(int(place), None)]
     assert place_of(parent, corrected.hash) != place
     school.node.records.enter_journal(NOW_MS + HOUR_MS)
@@ -52,9 +53,9 @@ def test_an_award_is_revoked_even_if_the_node_is_off_at_its_hour(school: School,
     awards, database = school.node.records.requests.awards, school.node.records.requests.access.database
     [(own_hour,)] = database.rows("SELECT hour FROM award")
     evening = HOUR - HOUR % 24 + own_hour - 1
-    awards.revoke_outdated(evening)
+    finish(awards.revoke_outdated(evening))
     school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
-    awards.revoke_outdated(evening + 12)
+    finish(awards.revoke_outdated(evening + 12))
     assert database.rows("SELECT place, record FROM award") == [(int(place), None)]
 
 

@@ -22,6 +22,7 @@ from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from node.record_store.records import BodyStore
 from node.records.retention import Retention
+from node.turns import finish
 from pledger.errors import Usage
 from pledger.protocol.signed_request import Asker, ask_staff
 from tests.simulator.rereading import Tree
@@ -236,7 +237,8 @@ class HonestSchool:
         elif word == "start":
             self.school.restart()
         else:  # a kill between an erasure and the hour's entry
-            self.school.node.records.requests.families.erase_due((self.now_ms + 7 * MS_PER_DAY) // MS_PER_DAY)
+            families = self.school.node.records.requests.families
+            finish(families.erase_due((self.now_ms + 7 * MS_PER_DAY) // MS_PER_DAY))
 
     def act(self, word: str, mother: Parent) -> None:
         arguments: dict[str, dict[str, Any]] = {
@@ -321,7 +323,7 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
 ) -> None:
     """A kill between the destruction of old records and the hourly entry would make the node a liar."""
     before, parent.now_ms = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
-    Retention(access=school.node.records.requests.access).destroy_due(parent.now_ms // MS_PER_DAY)
+    finish(Retention(access=school.node.records.requests.access).destroy_due(parent.now_ms // MS_PER_DAY))
     school.node.records.requests.inventories._said.clear()
     assert parse_saved(save(parent)).inventory is None
     assert judge(school, before, save(parent)) == []

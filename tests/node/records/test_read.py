@@ -250,7 +250,7 @@ def test_a_stop_before_the_rows_are_cleared_doubles_nothing(
 ) -> None:
     local.person().read(ANNA[2].hash)
     with monkeypatch.context() as patch:
-        patch.setattr(AccessJournal, "clear", lambda self: None)
+        patch.setattr(AccessJournal, "clear", lambda self: iter(()))
         local.node.records.enter_journal(NOW_MS + HOUR_MS)
     local.restart()
     assert local.rows() == 1
@@ -337,13 +337,14 @@ def test_only_the_listed_modules_open_bodies() -> None:
         for path in (REPOSITORY / "node").rglob("*.py")
         if re.search(r"\bbodies\.get\(|_open_body\(|journal\.waiting\(", path.read_text())
     }
-    # admission judges by them, hourly_entry enters the journal, and a backup is proved by what opens: none of
-    # these answers anybody
+    # admission judges by them, hourly_entry enters the journal, retention destroys, and a backup is proved by
+    # what opens: none of these answers anybody
     assert opening == {
         "node/contents/admission.py",
         "node/record_store/records.py",
         "node/records/hourly_entry.py",
         "node/records/read.py",
+        "node/records/retention.py",
         "node/admin/backup.py",
     }
 

@@ -8,6 +8,7 @@ import pytest
 
 from ledger.days import day_of
 from node.records import retention
+from node.store import database
 from tests.support.agencies import mark
 from tests.support.memory_ledger import DAY
 from tests.support.roster_versions import keeping_marks
@@ -26,7 +27,8 @@ def test_a_record_is_destroyed_after_the_day_that_the_family_is_told(
     school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch, at_once: int
 ) -> None:
     """No list brings the record back, and records that a law keeps for longer stay."""
-    monkeypatch.setattr(retention, "AT_ONCE_MAX", at_once)
+    monkeypatch.setattr(retention, "CHECKED_MAX", at_once)
+    monkeypatch.setattr(database, "STEP_ROWS", at_once)
     last = last_day_ms(parent)
     school.node.records.enter_journal(last)
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"

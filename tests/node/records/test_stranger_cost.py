@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from ledger.records.credential import place_of
 from ledger.records.record import Record
+from node.turns import finish
 from pledger.protocol.signed_request import Check
 from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR
@@ -75,6 +76,6 @@ def test_the_status_list_shows_each_change_at_once(school: School, parent: Paren
         assert valid_places(school) == count
     school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
     for hour in range(24):
-        awards.revoke_outdated(HOUR + hour)
+        finish(awards.revoke_outdated(HOUR + hour))
     assert valid_places(school) == 1
     assert awards.status_list(0, HOUR + 1)["validFrom"] > awards.status_list(0, HOUR)["validFrom"]

@@ -74,8 +74,8 @@ def test_a_node_that_was_off_for_more_than_a_day_postpones_erasures(
             net.start(name, 1).slept_s = hours_off * 3600
         net.wait(90)
         journal = net.peers["district"].node.stores.journal
-        assert not journal.erasures_due(today + days_postponed - 1)
-        assert journal.erasures_due(today + days_postponed)
+        assert not any(journal.erasures_due(today + days_postponed - 1))
+        assert any(journal.erasures_due(today + days_postponed))
 
 
 def gaps_after_undo(office: OfficeStaff, parent: Parent, *, at_minute: int, dated: int) -> int:

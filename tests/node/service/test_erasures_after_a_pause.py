@@ -17,7 +17,7 @@ def ask_to_erase(peer: Peer, due: int) -> None:
 
 
 def is_due(peer: Peer) -> bool:
-    return bool(peer.node.stores.journal.erasures_due(peer.now_ms() // MS_PER_DAY))
+    return any(peer.node.stores.journal.erasures_due(peer.now_ms() // MS_PER_DAY))
 
 
 def test_a_machine_that_slept_for_a_week_postpones_erasures(tmp_path: Path) -> None:

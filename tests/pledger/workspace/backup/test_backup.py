@@ -13,6 +13,7 @@ import pytest
 
 from ledger.errors import Malformed
 from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
+from node.turns import finish
 from pledger.protocol.messages import Unreachable
 from pledger.workspace.backup.file import BackupReader
 from pledger.workspace.pupils.privacy_notice import ModelNotice
@@ -63,7 +64,7 @@ def erase_fives(clerk: Clerk, nodes: Nodes, days_ago: int = 0) -> None:
     with stopped_node(clerk.agency, nodes) as node:
         node.stores.bodies.erase(fives)
         for day in range(today, today + days_ago + 1):
-            node.stores.data_keys.rotate_if_due(day, erased=1)
+            finish(node.stores.data_keys.rotate_if_due(day, erased=1))
     nodes.serve(clerk.agency)
 
 
