@@ -51,10 +51,16 @@ WEB_SERVERS = {
     }}
     encode gzip
     reverse_proxy {listen}
+    # While the node is away, the families' page has to see that, so that it tries again.
+    handle_errors {{
+        header Access-Control-Allow-Origin *
+        header Strict-Transport-Security max-age=31536000
+    }}
 }}
 """,
     "nginx": """\
 # Nobody may write down who opened a family's page: switch no log on.
+proxy_cache_path /var/lib/nginx/{host}-{port} keys_zone={host}-{port}:64k;
 server {{
     listen {port} ssl;
     server_name {host};
@@ -70,11 +76,33 @@ server {{
     location / {{
         proxy_pass http://{listen};
         proxy_set_header X-Forwarded-For $remote_addr;
+        error_page 502 504 = @away;
+
+        # Only what every family's page fetches is cached. Add nothing: programs need fresh answers.
+        set $pledger_cache off;
+        if ($request_uri ~ "^/(family|check|tweetnacl[.]js|v1/agencies|v1/status[?]cached)$") {{
+            set $pledger_cache {host}-{port};
+        }}
+        proxy_cache $pledger_cache;
+        proxy_ignore_headers Cache-Control;
+        proxy_cache_valid 200 10s;
+        proxy_cache_lock on;
+        proxy_cache_use_stale updating error timeout http_429 http_503;
+    }}
+
+    # While the node is away, the families' page has to see that, so that it tries again.
+    location @away {{
+        add_header Access-Control-Allow-Origin * always;
+        return 502;
     }}
 }}
 """,
 }
-"""The configuration of each web server that gives a node HTTPS."""
+"""The configuration of each web server that gives a node HTTPS. Debian's Caddy has no cache.
+
+Plain ``/v1/status`` and the logs are never cached. An old status would make a restarted node look like a
+second copy, and an old tile would hide a fork.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,7 @@ from node.replicas.replica import PULL_BUNDLES_MAX
 from pledger.base import jsonlog
 from pledger.base.failures import contained
 from pledger.protocol.heads import HeadRow
-from pledger.protocol.messages import OtherAnswer, ProblemAnswer, ProblemDocument, Unreachable
+from pledger.protocol.messages import OtherAnswer, ProblemAnswer, ProblemDocument, Unreachable, asked_pause_s
 
 Key = TypeVar("Key", bound=Hashable)
 DOUBLINGS_MAX = 16
@@ -290,5 +290,4 @@ class Pulls:
 def retry_after_s(error: LedgerError) -> float:
     """Return the pause in seconds that the other side asked for, or 0."""
     answer = error.problem if isinstance(error, ProblemAnswer) else error
-    text = answer.headers.get("Retry-After", "") if isinstance(answer, ProblemDocument | OtherAnswer) else ""
-    return float(text) if text.isascii() and text.isdigit() and len(text) < 6 else 0.0
+    return asked_pause_s(answer.headers) if isinstance(answer, ProblemDocument | OtherAnswer) else 0.0

@@ -4,7 +4,7 @@
 /* global Problem -- nodes.js */
 /* global el, flat, svg -- parts.js */
 /* global has, language, n, setLanguage, t, translated -- words.js */
-/* exported busy, coverHeading, draw, problemText, wordmark, Wrong */
+/* exported busy, coverHeading, draw, problemText, showWaiting, wordmark, Wrong */
 
 // Draws a page: {main, cover, footer, back, title, isWide}. `cover` stands in the band, and `back` leads to the first
 // page. `again` draws the same page anew, for another language.
@@ -108,14 +108,41 @@ function complain(text, place) {
   (place || error).focus();
 }
 
+let isSlow = false; // whether the running piece of work has taken a while
+let pausing = 0; // the requests that wait for their next try
+let pauses = 0; // the pauses since the page last waited for nothing
+
+// The line has the role "status". Its text changes with each try, so a screen reader too says that the page goes on.
+function showProgress() {
+  if (!isSlow && !pausing) pauses = 0;
+  const waiting = t("The school's computer is busy. Keep this page open: it tries again by itself (try {number}).", {
+    number: pauses + 1
+  });
+  const text = pauses ? waiting : isSlow ? t("One moment…") : "";
+  const line = document.getElementById("progress");
+  if (line && line.textContent !== text) line.textContent = text; // a page that has forgotten everything has no line
+}
+
+// Says that the node is busy, until a pause is over.
+async function showWaiting(pause) {
+  pausing += 1;
+  pauses += 1;
+  showProgress();
+  await pause;
+  pausing -= 1;
+  showProgress();
+}
+
 // Does one piece of work at a time, and shows its error.
 async function busy(work) {
   const main = document.querySelector("main");
   if (main.hasAttribute("aria-busy")) return;
   main.setAttribute("aria-busy", "true");
   complain("");
-  const progress = document.getElementById("progress");
-  const slow = setTimeout(() => progress.append(t("One moment…")), 300);
+  const slow = setTimeout(() => {
+    isSlow = true;
+    showProgress();
+  }, 300);
   try {
     await work();
   } catch (problem) {
@@ -123,7 +150,8 @@ async function busy(work) {
     complain(problemText(problem), problem.place);
   } finally {
     clearTimeout(slow);
-    progress.textContent = "";
+    isSlow = false;
+    showProgress();
     main.removeAttribute("aria-busy");
   }
 }

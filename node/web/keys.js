@@ -2,7 +2,7 @@
 // those load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, and is no reason to fall back.
 
 /* global TWEETNACL -- page.py */
-/* global Problem -- nodes.js */
+/* global fetched, Problem -- nodes.js */
 /* global fromBase64url, joined, sha256, unhex, utf8 -- protocol.js */
 /* exported publicKeyOf, sha512, sharedSecret, signatureOf */
 
@@ -65,11 +65,10 @@ async function hasCurve(name) {
 // The library is run as an inline script, because only for those can the policy of an old browser demand a hash.
 async function loadedTweetNaCl() {
   if (!tweetNaCl) {
-    const answer = await fetch(TWEETNACL.path, {credentials: "omit", redirect: "error"}).catch(() => null);
-    if (!answer && location.protocol !== "file:") throw new Problem("lost");
-    if (!answer || answer.status === 404) throw new Problem("old_browser");
-    if (!answer.ok) throw new Problem("busy");
-    const text = await answer.text();
+    if (location.protocol === "file:") throw new Problem("old_browser");
+    const {response, body} = await fetched(TWEETNACL.path);
+    if (!response.ok) throw new Problem(response.status === 404 ? "old_browser" : "strange");
+    const text = new TextDecoder().decode(body);
     if ("sha256-" + btoa(String.fromCharCode(...(await sha256(utf8(text))))) !== TWEETNACL.hash) throw new Problem("strange");
     document.head.appendChild(document.createElement("script")).textContent = text;
     tweetNaCl = self.nacl;

@@ -2,42 +2,19 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import ssl
-import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from node.admin.install import web_configuration
 from node.web.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
-from tests.support.agencies import wait_for
 from tests.support.http_servers import http_server
-from tests.support.ports import free_ports
+from tests.support.nginx import nginx
 
 ASKER = "127.0.0.7"
-AROUND = """
-daemon off;
-user root;
-pid nginx.pid;
-error_log start.log;
-events {{}}
-http {{
-    access_log access.log;
-    error_log error.log info;
-    client_body_temp_path body;
-    proxy_temp_path proxy;
-    fastcgi_temp_path fastcgi;
-    uwsgi_temp_path uwsgi;
-    scgi_temp_path scgi;
-{server}
-}}
-"""
-"""The rest of an operator's configuration, with both logs switched on."""
 
 
 async def _who(request: Request) -> Response:
@@ -45,41 +22,6 @@ async def _who(request: Request) -> Response:
     if request.path == "/page":
         return Response(status=200, body=page_at("/family"), content_type=PAGE_TYPE)
     return Response(status=200, body=f"{request.address} {request.path} {len(request.body)}".encode())
-
-
-def written(folder: Path, node_port: int, port: int) -> str:
-    """Return the lines that ``pledger node install`` prints, with the certificate of this test."""
-    server = web_configuration("nginx", f"https://school.example:{port}", f"127.0.0.1:{node_port}")
-    return AROUND.format(server=server.replace("/etc/letsencrypt/live/school.example", str(folder)))
-
-
-@contextmanager
-def nginx(folder: Path, node_port: int) -> Iterator[int]:
-    """Run nginx with a new certificate; yield its port."""
-    if shutil.which("nginx") is None or shutil.which("openssl") is None:
-        pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
-    [port] = free_ports(1)
-    names = [f"{folder}/{name}.pem" for name in ("privkey", "fullchain")]
-    subject = ["-subj", "/CN=school.example", "-days", "1", "-keyout", names[0], "-out", names[1]]
-    subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],
-        check=True,
-        capture_output=True,
-    )
-    (folder / "nginx.conf").write_text(written(folder, node_port, port))
-    running = subprocess.Popen(["nginx", "-p", str(folder), "-c", str(folder / "nginx.conf")])
-    try:
-        wait_for(lambda: running.poll() is None and _answers(port), "nginx")
-        yield port
-    finally:
-        running.terminate()
-        running.wait(10)
-
-
-def _answers(port: int) -> bool:
-    with suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5):
-        return True
-    return False
 
 
 def ask(port: int, head: str, body: bytes = b"") -> str:
@@ -107,6 +49,40 @@ def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) 
         large = bytes(100_000)
         assert ask(port, "POST /v1/requests HTTP/1.1", large).endswith(f"{ASKER} /v1/requests 100000")
     with nginx(tmp_path, node_port) as port:
-        assert " 502 " in ask(port, "POST /v1/requests HTTP/1.1", b"x").splitlines()[0]
+        away = ask(port, "POST /v1/requests HTTP/1.1", b"x")
+        assert " 502 " in away.splitlines()[0] and "Access-Control-Allow-Origin: *" in away
     logs = "".join(path.read_text() for path in tmp_path.glob("*.log"))
     assert ASKER not in logs and "/family" not in logs and "/v1/requests" not in logs
+
+
+SHARED = ("/family", "/check", "/tweetnacl.js", "/v1/agencies", "/v1/status?cached")
+FRESH = (
+    *("/", "/v1/status", "/v1/cards", "/v1/heads", "/v1/requests", "/v1/entries/00", "/v1/applicant?code=1"),
+    *("/log/district/1/checkpoint", "/log/district/1/tile/0/000", "/roster/2.json", "/award/status/1"),
+    *("/family?from=anna", "/family%23secret", "/v1/cards/../../family", "/v1/status?cached=1"),
+)
+
+
+@pytest.mark.slow
+def test_the_web_server_caches_what_every_page_fetches_and_nothing_else(tmp_path: Path) -> None:
+    """Not even an answer that allows it is cached, nor a refusal, nor the answer to a body."""
+    asked = Counter[str]()
+
+    async def count(request: Request) -> Response:
+        asked[request.method] += 1
+        status = 429 if asked.total() == 1 else 200
+        return Response(status=status, body=b"answer", headers={"Cache-Control": "public, max-age=600"})
+
+    def passed(method: str, path: str) -> int:
+        """Ask twice, and return how many requests have reached the node."""
+        before = asked[method]
+        assert all(ask(port, f"{method} {path} HTTP/1.1").endswith("answer") for _ in range(2))
+        return asked[method] - before
+
+    with http_server(count, "127.0.0.1") as node_port, nginx(tmp_path, node_port) as port:
+        assert " 429 " in ask(port, "GET /family HTTP/1.1")
+        assert {path: passed("GET", path) for path in SHARED} == dict.fromkeys(SHARED, 1)
+        assert {path: passed("GET", path) for path in FRESH} == dict.fromkeys(FRESH, 2)
+        assert passed("POST", "/family") == passed("POST", "/v1/requests") == 2
+    cached = [path.read_bytes() for path in tmp_path.glob("school.example-*/*")]
+    assert len(cached) == len(SHARED) and not any(ASKER.encode() in data for data in cached)

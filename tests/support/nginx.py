@@ -1,0 +1,73 @@
+"""Runs a real nginx with the configuration that ``pledger node install`` prints."""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+
+from node.admin.install import web_configuration
+from tests.support.agencies import wait_for
+from tests.support.ports import free_ports
+
+AROUND = """
+daemon off;
+user root;
+pid nginx.pid;
+error_log start.log;
+worker_processes auto;
+events {{ worker_connections 768; }}
+http {{
+    access_log access.log;
+    error_log error.log info;
+    client_body_temp_path body;
+    proxy_temp_path proxy;
+    fastcgi_temp_path fastcgi;
+    uwsgi_temp_path uwsgi;
+    scgi_temp_path scgi;
+{server}
+}}
+"""
+"""The rest of an operator's configuration, with Debian's limits, and both logs switched on."""
+
+
+def written(folder: Path, node_port: int, port: int) -> str:
+    """Return the lines that ``pledger node install`` prints, with certificate and cache in ``folder``."""
+    server = web_configuration("nginx", f"https://school.example:{port}", f"127.0.0.1:{node_port}")
+    for place in ("/etc/letsencrypt/live/school.example", "/var/lib/nginx"):
+        server = server.replace(place, str(folder))
+    return AROUND.format(server=server)
+
+
+@contextmanager
+def nginx(folder: Path, node_port: int) -> Iterator[int]:
+    """Run nginx with a new certificate; yield its port."""
+    if shutil.which("nginx") is None or shutil.which("openssl") is None:
+        pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
+    [port] = free_ports(1)
+    names = [f"{folder}/{name}.pem" for name in ("privkey", "fullchain")]
+    subject = ["-subj", "/CN=school.example", "-days", "1", "-keyout", names[0], "-out", names[1]]
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],
+        check=True,
+        capture_output=True,
+    )
+    (folder / "nginx.conf").write_text(written(folder, node_port, port))
+    running = subprocess.Popen(["nginx", "-p", str(folder), "-c", str(folder / "nginx.conf")])
+    try:
+        wait_for(lambda: running.poll() is None and _answers(port), "nginx")
+        yield port
+    finally:
+        running.terminate()
+        running.wait(10)
+
+
+def _answers(port: int) -> bool:
+    with suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5):
+        return True
+    return False
