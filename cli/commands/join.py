@@ -35,8 +35,15 @@ from pledger.workspace.store.folder import (
     connect_workspace,
     open_workspace,
 )
-from pledger.workspace.sync.joining import REQUEST_FILE, ask_for_rights, invitation_for, make_joined_workspace
-from pledger.workspace.sync.public_log import CheckedNode, checked_node
+from pledger.workspace.sync.joining import (
+    REQUEST_FILE,
+    CheckedNode,
+    ask_for_rights,
+    checked_node,
+    invitation_for,
+    make_joined_workspace,
+    standing_of,
+)
 
 OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
 """The options that only an agency has."""
@@ -122,15 +129,16 @@ def _join_as_staff(
         unit, is_issuer = unit_of(school, issuer)
         check_unit(unit)
         warn_of_cloud(home)
-        with output.progress() as progress:
-            node = checked_node(invitation, progress)
+        node = checked_node(invitation)
         workspace = make_joined_workspace(home, node, passphrase(), unit=unit, is_issuer=is_issuer)
+        is_granted = False
     else:
         workspace, node = _reconnect(open_workspace(home), typed, school, issuer)
-    key = workspace.public_key()
-    if key in node.authority.revoked:
-        raise Conflict("the key in {home} was revoked for good: pledger staff lost", home)
-    is_granted = key in node.authority.grants
+        with output.progress() as progress:
+            standing = standing_of(workspace, node, progress, output.remark)
+        if standing == "revoked":
+            raise Conflict("the key in {home} was revoked for good: pledger staff lost", home)
+        is_granted = standing == "granted"
     code = (
         None
         if is_granted
@@ -146,8 +154,8 @@ def _reconnect(
     settings = workspace.settings
     if (school or issuer) and unit_of(school, issuer) != (settings.unit, settings.is_issuer):
         raise Conflict("{home} has a staff key already; name another folder with --home", workspace.home)
-    with workspace.locked(), output.progress() as progress:
-        node = checked_node(invitation_for(workspace, typed), progress)
+    with workspace.locked():
+        node = checked_node(invitation_for(workspace, typed))
         return connect_workspace(workspace, node.source, node.target, node.versions), node
 
 

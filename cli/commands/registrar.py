@@ -62,7 +62,7 @@ from pledger.i18n import headings, say, translated
 from pledger.workspace.store.folder import (
     open_workspace,
 )
-from pledger.workspace.sync.public_log import authority_at
+from pledger.workspace.sync.checked_log import state_at_node
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant
@@ -198,11 +198,11 @@ def renew_command(
         raise Usage("--until {day} is in the past", until)
     agency = open_agency(agency_dir, url)
     with output.progress() as progress:
-        authority = newest_authority(agency, progress)
+        authority = newest_authority(agency, progress, output.remark)
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
     grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
     if school and not grants:
-        raise Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(school))
+        raise _no_grant_error(school)
     plan = plan_renewal(grants, today, until)
     if plan.due:
         rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
@@ -215,6 +215,10 @@ def renew_command(
         sent.index()
     _show_renewed(plan, unread_keys(authority, scopes, today, until), until)
     warn_of_ending_rights(agency.path, today)
+
+
+def _no_grant_error(unit: str) -> Usage:
+    return Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(unit))
 
 
 def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date) -> None:
@@ -282,14 +286,17 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
     warn_of_ending_rights(agency.path, now().date())
 
 
-@command("list", "pledger staff list")
+@command("list", "pledger staff list", "pledger staff list --school school-12")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
 @passphrase_option
 @as_folder_owner
-def list_command(agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None) -> None:
-    """Show who was granted and revoked, from the agency's public log (checked as it is read).
+def list_command(
+    school: str | None, agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None
+) -> None:
+    """Show who was granted and revoked, from the node's database, or else from the checked public log.
 
     School and role need the passphrase. Staff see them only for the rights in force at their school.
     """
@@ -298,15 +305,18 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path, passphras
 
         agency = open_agency(agency_dir, url)
         target, find_roles = agency.target, partial(_roles_of_registrar, agency)
-        read_authority = partial(newest_authority, agency)
+        with output.progress() as progress:
+            authority = newest_authority(agency, progress, output.remark)
     else:
         target, find_roles = open_workspace(home).target(), partial(_roles_at_school, home)
-        read_authority = partial(authority_at, url or target.url, target)
-    with output.progress() as progress:
-        authority = read_authority(progress)
+        target = replace(target, url=url or target.url)
+        with output.progress() as progress:
+            authority = state_at_node(target, home, progress, output.remark).authority
     try:
         role_of = find_roles(authority, passphrase_file) if authority.grants else _no_role
     except LedgerError as error:
+        if school:
+            raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
         role_of = _no_role
     if agency_dir:
@@ -315,6 +325,8 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path, passphras
         output.remark(*ending_warnings(authority, now().date()))
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
+    if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
+        raise _no_grant_error(school)
     columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
     table_rows = [["" if cell is None else cell for cell in row] for row in rows]
     output.show(

@@ -9,8 +9,9 @@ from ledger.crypto import VerifyMany
 from ledger.errors import LaterLeaf, LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.governance.roster import Roster
+from ledger.log.leaf import Leaf
 from ledger.log.state import ChainState
-from ledger.origin import Origin, parse_origin, witness_key_name
+from ledger.origin import Origin, Place, parse_origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
@@ -248,6 +249,18 @@ class Replicas:
         }
         leaves = (self._stores.histories.leaf(*place) for place in places.values())
         return format_card_entries(leaf.entry for leaf in leaves if leaf is not None)
+
+    def last_leaf_about(self, key: bytes) -> Leaf | None:
+        """Return the last leaf of the own log that grants or revokes a key, or None.
+
+        Only published leaves count, so that nobody learns when the registrar works.
+        """
+        origin, authority = self._own.origin, self._own.sequencer.state.authority
+        published = self.published.checkpoint(origin)
+        end = Place(origin.era, published[1].size if published else 0)
+        places = [*(placed.place for placed in authority.grants.get(key, ())), authority.revoked.get(key)]
+        last = max((place for place in places if place is not None and place < end), default=None)
+        return None if last is None else self._stores.histories.leaf(origin, last)
 
     def _stop_if_forked(self, origin: Origin) -> None:
         """Stop all writing if the own log has forked or was repaired elsewhere."""

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from ledger.errors import MissingData, VerificationError
-from ledger.log.layout import LogPath, Source, format_tree_path, read_file
+from ledger.log.layout import LogPath, Progress, Source, format_tree_path, read_file
+from ledger.log.state import ChainState, JudgedLeaf, extend
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.merkle import (
@@ -18,7 +20,8 @@ from ledger.tlog.merkle import (
     root_at,
 )
 from ledger.tlog.note import parse_note
-from ledger.tlog.tiles import TILE_WIDTH, Tile, split_tile
+from ledger.tlog.tiles import TILE_WIDTH, Tile, bundles_of, decode_bundle, split_tile
+from pledger.base.workers import verify_many
 from pledger.dossier.sources import branches_in
 
 
@@ -86,6 +89,22 @@ class PublishedBranch:
         [hash_], end = self.reader.hashes(0, index, 1), self.checkpoint
         check_inclusion(hash_, index, end.size, prove_inclusion(self.reader, index, end.size), end.root)
         return hash_
+
+    def judge_after(
+        self, state: ChainState, progress: Progress
+    ) -> Iterator[tuple[ChainState, list[JudgedLeaf]]]:
+        """Judge the leaves after ``state``; yield the new state and the verdicts, bundle by bundle.
+
+        Raise `VerificationError` at the end unless they give the checkpoint's root. An entry that repeats an
+        entry of an earlier bundle is not noticed.
+        """
+        for bundle in bundles_of(state.size, self.checkpoint.size):
+            raws = decode_bundle(self.read(bundle) or b"", bundle.width)[state.size % TILE_WIDTH :]
+            state, judged = extend(state, raws, lambda entry_id: False, verify_many)
+            progress(str(state.origin), state.size, self.checkpoint.size)
+            yield state, judged
+        if (state.size, state.tree.root()) != (self.checkpoint.size, self.checkpoint.root):
+            raise VerificationError("{origin} does not continue what was checked before", state.origin)
 
     def contradicts(self, other: PublishedBranch) -> bool:
         """Return whether neither branch continues the other."""

@@ -25,13 +25,12 @@ from ledger.errors import LedgerError, Malformed, MissingData
 from ledger.governance.events import Erasure, Grant
 from ledger.governance.roster import Roster, members_of
 from ledger.log.layout import COSIGNED_FILES, LogPath, Progress, format_tree_path
-from ledger.log.state import ChainState, JudgedLeaf, extend
+from ledger.log.state import ChainState, JudgedLeaf
 from ledger.origin import Origin, is_era
 from ledger.rules import RULES
 from ledger.sentence import Sentence, pack
 from ledger.tlog.note import parse_note
-from ledger.tlog.tiles import TILE_WIDTH, bundles_of, decode_bundle
-from ledger.verify.bookmark import Bookmark, bookmark_of, state_at
+from ledger.verify.bookmark import Bookmark, bookmark_of, is_era_ended, state_at
 from ledger.verify.changes import LogCounts, audited_counts, counts_of
 from ledger.verify.ledger import audit
 from ledger.verify.since import lasting_ids
@@ -171,7 +170,9 @@ class VerifiedCopy:
         logs = dict(last.logs)
         for agency, log in grown.items():
             try:
-                extended = None if _is_ended(log.bookmark.origin, rosters) else self._extended(log, rosters)
+                extended = (
+                    None if is_era_ended(log.bookmark.origin, rosters) else self._extended(log, rosters)
+                )
             except LedgerError:
                 return None
             if extended is None:
@@ -185,19 +186,14 @@ class VerifiedCopy:
         branch, new_ids = read_branch(self.source, origin, log.branch), list[bytes]()
         if branch is None:
             return None
-        for raws in _leaves_from(branch, state.size):
-            state, judged = extend(state, raws, lambda entry_id: False, verify_many)
+        for after, judged in branch.judge_after(state, self._progress):
+            state = after
             if not all(map(_is_routine, judged)):
                 return None
             new_ids += [leaf.leaf.header.entry_id[:ID_BYTES] for leaf in judged if leaf.leaf]
-            self._progress(str(origin), state.size, branch.checkpoint.size)
         known_bytes = log.counts.entries * ID_BYTES
         known = read_file(self._folder / ENTRIES / origin.agency, bytes_max=FILE_BYTES_MAX)[:known_bytes]
-        if (
-            state.tree.root() != branch.checkpoint.root
-            or len(known) < known_bytes
-            or _has_repeats(known, new_ids)
-        ):
+        if len(known) < known_bytes or _has_repeats(known, new_ids):
             return None
         self._store_ids(origin.agency, known + b"".join(new_ids))
         return _verified_log(log.branch, state, counts_of(state, log.counts.entries + len(new_ids)))
@@ -240,23 +236,11 @@ def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> Verified
     )
 
 
-def _leaves_from(branch: PublishedBranch, start: int) -> Iterator[list[bytes]]:
-    """Yield the leaves from index ``start`` on, bundle by bundle."""
-    for bundle in bundles_of(start, branch.checkpoint.size):
-        raws = decode_bundle(branch.read(bundle) or b"", bundle.width)
-        yield raws[max(0, start - bundle.index * TILE_WIDTH) :]
-
-
 def _signers(branch: PublishedBranch) -> Iterator[str]:
     """Yield name and key id of each line on a branch's notes. A new key can give away a missing era."""
     for note in (branch.note, *map(branch.read, COSIGNED_FILES)):
         with suppress(Malformed):
             yield from (f"{line.name}+{line.key_id.hex()}" for line in parse_note(note or b"").lines)
-
-
-def _is_ended(origin: Origin, rosters: Sequence[Roster]) -> bool:
-    """Return whether a roster has ended this era, so that new leaves may not count."""
-    return any(origin.era < end.next_era for end in members_of(rosters)[origin.agency].final_heads.values())
 
 
 def _is_routine(leaf: JudgedLeaf) -> bool:

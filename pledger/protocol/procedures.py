@@ -29,6 +29,7 @@ from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Pr
 
 BRANCHES_PATH = "/v1/branches"
 CARD_PATH = "/v1/card"
+KEYS_PATH = "/v1/keys"
 BRANCHES_LISTED_MAX = 64
 """Most names that are read from an answer. A node copies at most eight branches."""
 _NAME_BYTES = 32
@@ -106,6 +107,13 @@ def fetch_kept_receipt(entry_id: bytes) -> Procedure[tuple[bytes, bool]]:
     response = yield Request(method="GET", path=f"/v1/entries/{entry_id.hex()}", media_type=TEXT)
     check_answer(response)
     return response.body, response.headers.get(BODIES) == BODIES_MISSING
+
+
+def fetch_key_receipt(key: bytes) -> Procedure[bytes]:
+    """Fetch the receipt of the last published grant or revocation of a key; raise as `fetch_receipt`."""
+    response = yield Request(method="GET", path=f"{KEYS_PATH}/{key.hex()}", media_type=TEXT)
+    check_answer(response)
+    return response.body
 
 
 def fetch_cards() -> Procedure[tuple[bytes, bool]]:

@@ -23,8 +23,13 @@ from pledger.workspace.store.folder import (
     put_aside,
 )
 from pledger.workspace.store.outbox import count_unsent
-from pledger.workspace.sync.joining import ask_for_rights, invitation_for, kept_request, make_joined_workspace
-from pledger.workspace.sync.public_log import checked_node
+from pledger.workspace.sync.joining import (
+    ask_for_rights,
+    checked_node,
+    invitation_for,
+    kept_request,
+    make_joined_workspace,
+)
 
 routes = Routes()
 ASIDE = Sentence("archive the folder")
@@ -53,8 +58,7 @@ def make_key(office: Office, request: PageRequest) -> Answer:
     def do(shown: Work) -> Answer:
         """Check the node, make the key, and leave the request at the node."""
         try:
-            with shown.progress() as step:
-                node = checked_node(invitation, step, shown.cancel)
+            node = checked_node(invitation, shown.cancel)
             workspace = make_joined_workspace(
                 office.home, node, passphrase, unit=unit, is_issuer=bool(typed["is_issuer"])
             )
@@ -114,8 +118,8 @@ def connect(office: Office, request: PageRequest) -> Answer:
         workspace = open_workspace(office.home)
         try:
             invitation = invitation_for(workspace, _address(typed))
-            with workspace.locked(PATIENCE_S), shown.progress() as step:
-                node = checked_node(invitation, step, shown.cancel)
+            with workspace.locked(PATIENCE_S):
+                node = checked_node(invitation, shown.cancel)
                 connect_workspace(workspace, node.source, node.target, node.versions)
         except LedgerError as error:
             return _node_form(office, typed, _describe_node_error(error))

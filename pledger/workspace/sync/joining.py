@@ -1,7 +1,7 @@
 """Brings a member of staff into a ledger: makes the workspace, and asks the registrar for rights.
 
 Every step can be repeated. The request is kept in the workspace, so its check code stays the same until the
-request expires.
+request expires. The node proves its keys and a grant without the log, so the log's length costs nothing.
 """
 
 from __future__ import annotations
@@ -10,15 +10,23 @@ import datetime
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
+from typing import Literal
 
-from ledger.crypto import SigningKey
+from ledger.crypto import SigningKey, is_signature
 from ledger.days import day_number
-from ledger.errors import Malformed, VerificationError
+from ledger.errors import Malformed, MissingData, VerificationError
+from ledger.governance.events import Grant, Revoke, parse_governance
 from ledger.governance.roster import Roster
+from ledger.log.layout import Progress, Source
+from ledger.log.leaf import own_violations, parse_leaf
+from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import read_file, replace_file
 from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, is_invitation, parse_invitation
@@ -31,6 +39,8 @@ from pledger.protocol.join_request import (
     post_join_request,
     sign_join_request,
 )
+from pledger.protocol.messages import ProblemAnswer, Procedure
+from pledger.protocol.procedures import fetch_key_receipt
 from pledger.workspace.store.folder import (
     Settings,
     Target,
@@ -38,9 +48,74 @@ from pledger.workspace.store.folder import (
     connect_workspace,
     make_workspace,
 )
-from pledger.workspace.sync.public_log import CheckedNode
+from pledger.workspace.sync.checked_log import Warn, state_at_node
+from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
+from pledger.workspace.sync.public_log import ask_agency
 
 REQUEST_FILE = "join.request"
+
+Standing = Literal["unknown", "granted", "revoked"]
+"""What the log says about a staff key. A grant may have ended."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CheckedNode:
+    """What a node has shown, checked from an invitation on: all that connects a workspace to the node."""
+
+    source: Source
+    """The files of the rosters."""
+    target: Target
+    versions: int
+    """Number of the roster versions."""
+    cards: Cards
+
+
+def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> CheckedNode:
+    """Check the rosters of the node that an invitation names, and the card that its root key has signed."""
+    with HttpClient(invitation.url, cancel=cancel) as client:
+        files = invitation.copy_rosters(HttpSource(client))
+        rosters = invitation.read_rosters(files)
+        agency, cards = ask_agency(client), client.run(read_cards(rosters, invitation.ledger_id))
+    if agency not in cards.newest:
+        raise MissingData(
+            "the node shows no card of {agency} by its present root key: that agency can find out why with "
+            "`pledger node doctor`",
+            agency,
+        )
+    target = target_of(cards, agency, invitation.ledger_id, invitation.url)
+    return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
+
+
+def standing_of(workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn) -> Standing:
+    """Return what the log says about the workspace's key. The log is read only if no receipt decides."""
+    key = workspace.public_key()
+    with HttpClient(node.target.url) as client:
+        if standing := client.run(_proven_standing(key, node)):
+            return standing
+    authority = state_at_node(node.target, workspace.home, progress, warn).authority
+    return "revoked" if key in authority.revoked else "granted" if key in authority.grants else "unknown"
+
+
+def _proven_standing(key: bytes, node: CheckedNode) -> Procedure[Standing | None]:
+    """Judge the entry that the node shows as its last about a key; None unless a present registrar signed it.
+
+    Only "unknown" is the node's word. It gives no rights.
+    """
+    try:
+        receipt = yield from fetch_key_receipt(key)
+    except ProblemAnswer as answer:
+        if answer.problem.status != HTTPStatus.NOT_FOUND:
+            raise
+        return "unknown" if answer.problem.code == "node.entry" else None  # release 0.1.0 lacks the route
+    agency, leaf = node.target.agency, parse_leaf(parse_proof(receipt).extra or b"")
+    yield from prove_place(receipt, leaf.header.entry_id, agency, node.cards)
+    if own_violations(leaf, is_signed=is_signature(*leaf.entry.signed_message)):
+        return None
+    if leaf.header.author not in node.cards.newest[agency].registrar_keys:
+        return None
+    records = map(parse_governance, leaf.entry.bodies)
+    kinds = {type(record) for record in records if isinstance(record, Grant | Revoke) and record.key == key}
+    return "revoked" if Revoke in kinds else "granted" if kinds else None
 
 
 def make_joined_workspace(

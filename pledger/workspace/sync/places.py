@@ -37,6 +37,7 @@ from pledger.protocol.procedures import (
     fetch_consistency,
     fetch_receipt,
 )
+from pledger.workspace.store.folder import Target
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,6 +138,21 @@ def parse_cards(raw: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Card
         roster=rosters[-1],
         newest={name: entry.card for name, entry in newest.items()},
         eras=parse_era_keys(raw, rosters, ledger_id),
+    )
+
+
+def target_of(cards: Cards, agency: str, ledger_id: bytes, url: str) -> Target:
+    """Return the keys on an agency's newest card, for submitting entries to its node at ``url``."""
+    card = cards.newest[agency]
+    return Target(
+        ledger_id=ledger_id,
+        ledger=cards.roster.ledger,
+        agency=agency,
+        url=url,
+        sealing_key=card.sealing_key,
+        log=verifier_of(card.origin, card.log_key),
+        card=card.number,
+        earlier=cards.logs_of(agency),
     )
 
 

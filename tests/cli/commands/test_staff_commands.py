@@ -104,7 +104,7 @@ def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
     nodes.serve(agency)
     typed = ["join", agency.invitation, "--school", UNIT]
     assert CliRunner().invoke(pledger, [*typed, "--home", str(tmp_path / "home")]).exit_code == 0
-    assert shown == ["end of the bar", "question"]
+    assert shown == ["question"]
 
 
 def test_a_second_key_never_overwrites_the_first(new_computer: Computer, agency: Agency) -> None:

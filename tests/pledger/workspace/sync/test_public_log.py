@@ -10,10 +10,10 @@ from ledger.schema.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
 from node.admin.grants import scope_for
 from pledger.errors import Usage
-from pledger.workspace.sync.public_log import PublicLog, read_log, target_of
+from pledger.workspace.sync.public_log import PublicLog, read_log
 from tests.support.list_files import RECORD_SCHEMA
 from tests.support.memory_ledger import MemorySource, World, key
-from tests.support.staff_workspace import AGENCY, target
+from tests.support.staff_workspace import AGENCY
 
 WORLD = World()
 BASE = f"log/{AGENCY}/1"
@@ -27,7 +27,7 @@ def read(files: dict[str, bytes], agency: str = AGENCY) -> PublicLog:
 
 def test_a_good_log_gives_the_keys_to_submit_with() -> None:
     log = read(WORLD.tree())
-    assert target_of(log.state, "http://127.0.0.1:1") == target(WORLD.logs[AGENCY])
+    assert log.authority.card == WORLD.logs[AGENCY].state.authority.card
     assert [place for place, _ in log.leaves()] == [Place(1, 0), Place(1, 1)]
     assert [place for place, _ in log.leaves(1)] == [Place(1, 1)]
     assert not log.broken()

@@ -1,0 +1,126 @@
+"""Finds out who may write in an agency's log, and reads only the entries that are new since the last time.
+
+The file `BOOKMARK_FILE` keeps the last result. The short way from there can only accept: the same era, grown
+by valid entries, under a checkpoint that its key has signed. After anything else the whole log is checked, so
+the file never changes a result, and may be deleted at any time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from hashlib import sha256
+from pathlib import Path
+
+from ledger import codec
+from ledger.errors import Malformed, StoreError, VerificationError
+from ledger.governance.authorization import Authority
+from ledger.governance.events import Grant, Revoke
+from ledger.governance.roster import Roster
+from ledger.log.layout import Progress, Source
+from ledger.log.state import ChainState, JudgedLeaf
+from ledger.sentence import Sentence
+from ledger.tlog.checkpoint import open_checkpoint
+from ledger.tlog.merkle import HASH_BYTES
+from ledger.tlog.note import verifier_of
+from ledger.verify.bookmark import Bookmark, bookmark_of, is_era_ended, state_at
+from ledger.verify.rosters import read_checked_rosters
+from pledger.base.files import read_file, replace_file
+from pledger.base.version import VERSION
+from pledger.client.http_client import HttpClient
+from pledger.dossier.histories import read_branch
+from pledger.dossier.sources import HttpSource
+from pledger.workspace.store.folder import Target
+from pledger.workspace.sync.public_log import read_log
+
+BOOKMARK_FILE = "log.bookmark"
+"""In an agency's folder or a workspace: a checksum, and a `Bookmark`. All of it is public."""
+BOOKMARK_BYTES_MAX = 1 << 28
+"""Room for half a million grants."""
+
+Warn = Callable[[str], None]
+
+
+def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
+    """Return the `checked_state` of the log at the target's address, with the bookmark in ``folder``."""
+    with HttpClient(target.url) as client:
+        source = HttpSource(client)
+        rosters = read_checked_rosters(source, target.ledger_id)
+        return checked_state(source, rosters, target.agency, folder / BOOKMARK_FILE, progress, warn)
+
+
+def checked_state(
+    source: Source, rosters: list[Roster], agency: str, path: Path, progress: Progress, warn: Warn
+) -> ChainState:
+    """Return the state at the end of an agency's log, and bookmark it in ``path``; raise as `read_log`."""
+    context = f"{VERSION} {rosters[-1].hash.hex()} {agency} ".encode()
+    bookmark = _read_bookmark(path, context)
+    before = state_at(bookmark, rosters) if bookmark else None
+    state = _continued(source, before, rosters, progress) if before else None
+    if state is None:
+        log = read_log(source, rosters[0].hash, rosters, agency, progress)
+        state = log.state
+        if before and _is_given_up(source, before, state):
+            text = Sentence(
+                "{origin} no longer has all of the {size} entries that were checked here before. Unless the "
+                "node was restored, it may be hiding a revocation",
+                before.origin,
+                before.size,
+            )
+            warn(text)
+        if log.has_problems:  # a bookmark does not know the entries without effect, which may be repeated
+            return state
+    data = codec.dump_json(bookmark_of(state))
+    try:
+        replace_file(path, sha256(context + data).digest() + data)
+    except StoreError as error:
+        warn(Sentence("the next command will check these entries again: {problem}", error))
+    return state
+
+
+def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
+    """Return the bookmark in a file; None if it is missing or damaged, or was made in another ``context``."""
+    with suppress(StoreError, Malformed):
+        raw = read_file(path, bytes_max=BOOKMARK_BYTES_MAX)
+        checksum, data = raw[:HASH_BYTES], raw[HASH_BYTES:]
+        if checksum == sha256(context + data).digest():
+            return codec.load_json(Bookmark, data, path)
+    return None
+
+
+def _continued(
+    source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
+) -> ChainState | None:
+    """Return the state after the leaves that follow ``state``; None if in doubt."""
+    origin, card = state.origin, state.authority.card
+    with suppress(Malformed, VerificationError):  # the whole check says what is wrong
+        branch, next_era = read_branch(source, origin), replace(origin, era=origin.era + 1)
+        if branch is None or card is None or is_era_ended(origin, rosters) or read_branch(source, next_era):
+            return None
+        open_checkpoint(branch.note, verifier_of(str(origin), card.card.log_key))
+        for after, judged in branch.judge_after(state, progress):
+            if any(leaf.violations or _may_repeat(leaf, state.authority) for leaf in judged):
+                return None
+            state = after
+        return state
+    return None
+
+
+def _may_repeat(leaf: JudgedLeaf, authority: Authority) -> bool:
+    """Return whether a leaf has a grant or revocation that is in force: only the whole check knows if the
+    entry is repeated."""
+    return any(
+        record in (placed.grant for placed in authority.grants.get(record.key, ()))
+        if isinstance(record, Grant)
+        else isinstance(record, Revoke) and record.key in authority.revoked
+        for record in leaf.governance
+    )
+
+
+def _is_given_up(source: Source, before: ChainState, now: ChainState) -> bool:
+    """Return whether the log has gone back behind a state. A later era may leave entries out."""
+    if now.origin != before.origin:
+        return now.origin.era < before.origin.era
+    branch = read_branch(source, now.origin)
+    return branch is None or not branch.has_state(before.size, before.tree.root())

@@ -1,0 +1,174 @@
+"""What ``join`` and the registrar's commands fetch, and what they believe without reading the log."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import replace
+from datetime import date, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ledger.governance.events import Grant, format_governance
+from ledger.governance.quorum import format_card_entries
+from ledger.log.leaf import make_leaf
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
+from ledger.tlog.proof import TlogProof, format_proof
+from node.api import routes
+from node.replicas.replicas import Replicas
+from node.service.service import Service
+from pledger.protocol.messages import TEXT, Request, Response
+from tests.support.agencies import Agency, Nodes
+from tests.support.memory_ledger import HOUR, key
+from tests.support.operator_commands import accept, ask, founded, say
+from tests.support.rest import wait_published
+from tools.bench import filled
+
+LAST_DAY = date.today() + timedelta(days=100)
+RIGHTS = ("--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield")
+
+
+def served(folder: Path, nodes: Nodes, size: int = 3) -> Agency:
+    agency = founded(folder)["district"]
+    with closing(filled.found(agency)) as node:
+        filled.grow(agency, [node], size)
+    nodes.serve(agency)
+    wait_published(agency)
+    return agency
+
+
+def join(agency: Agency, home: Path, school: str = "school-7") -> dict[str, Any]:
+    return ask("join", agency.invitation, "--school", school, "--home", home)
+
+
+def admitted(agency: Agency, home: Path, school: str = "school-7") -> str:
+    """Join and admit a new member of staff; return the key."""
+    joined = join(agency, home, school)
+    ask("admit", joined["check_code"], *RIGHTS, "--yes", "--dir", agency.directory)
+    wait_published(agency)
+    return str(joined["key"])
+
+
+def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, int]]:
+    """Return the requests and the bytes of each command, for a registrar without the node's database."""
+    sizes, answer, home = list[int](), Service._route, folder / "head"
+    shutil.copytree(agency.directory, folder / "copy", ignore=shutil.ignore_patterns("data"))
+    there = ("--agency-dir", folder / "copy")
+
+    async def counted(service: Service, request: Request) -> Response:
+        response = await answer(service, request)
+        sizes.append(len(response.body))
+        return response
+
+    def cost(command: Callable[[], object]) -> tuple[int, int]:
+        wait_published(agency)
+        sizes.clear()
+        command()
+        return len(sizes), sum(sizes)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Service, "_route", counted)
+        costs = {"join": cost(lambda: join(agency, home))}
+        joined = join(agency, home)
+        ask("staff", "list", *there)  # only the first command reads the whole log
+        ask("staff", "list", "--home", home)
+        other, until = key("other").public_key.hex(), ("--until", LAST_DAY + timedelta(days=1), "--yes")
+        granting = ("--school", "school-7", "--kinds", "all", "--from", "2024-01-01", *RIGHTS)
+        commands: dict[str, tuple[object, ...]] = {
+            "admit": ("admit", joined["check_code"], *RIGHTS, "--yes", "--dir", there[1]),
+            "join again": ("join", "--home", home),
+            "list beside the database": ("staff", "list", "--agency-dir", agency.directory),
+            "list": ("staff", "list", *there),
+            "list by staff": ("staff", "list", "--home", home),
+            "renew": ("staff", "renew", *until, *there),
+            "grant": ("staff", "grant", other, *granting, *there),
+            "revoke": ("staff", "revoke", other, *there),
+        }
+        return costs | {name: cost(lambda words=words: ask(*words)) for name, words in commands.items()}  # type: ignore[misc]
+
+
+def test_no_command_fetches_more_from_a_longer_log(tmp_path: Path, nodes: Nodes) -> None:
+    """Both logs end equally far into a bundle. Only proofs grow, by a few hashes."""
+    agencies: dict[Path, Agency] = {}
+    for size in (100, 100 + 8 * 256):
+        agencies[tmp_path / str(size)] = served(tmp_path / str(size), nodes, size)
+    short, long = (fetched_by_commands(agency, folder) for folder, agency in agencies.items())
+    for name, (requests, size) in short.items():
+        assert long[name][0] == requests > 0 and long[name][1] < size + 2000, (name, short, long)
+
+
+def test_an_old_copy_of_the_database_hides_no_revocation(tmp_path: Path, nodes: Nodes) -> None:
+    agency = served(tmp_path, nodes)
+    nodes.end()
+    copy = shutil.copytree(agency.directory, tmp_path / "copy")
+    nodes.serve(agency)
+    accept(agency, agency.revoke())
+    assert [row["revoked_at"] for row in ask("staff", "list", "--agency-dir", copy)["staff"]] == ["1:3"]
+
+
+def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> None:
+    agency = served(tmp_path, nodes)
+    own, _ = (admitted(agency, tmp_path / school, school) for school in ("school-7", "school-70"))
+    for place in (("--agency-dir", agency.directory), ("--home", tmp_path / "school-7")):
+        assert [row["key"] for row in ask("staff", "list", "--school", "school-7", *place)["staff"]] == [own]
+        say("staff", "list", "--school", "school-8", *place, code=2)
+
+
+@pytest.mark.parametrize("has_route", [True, False], ids=["new node", "node of 0.1.0"])
+def test_join_finds_a_grant_and_a_revocation(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, has_route: bool
+) -> None:
+    agency, home = served(tmp_path, nodes), tmp_path / "head"
+    if not has_route:
+        monkeypatch.setattr(routes, "_key_response", lambda *_: routes.nothing_at("/v1/keys"))
+    assert not join(agency, home)["is_admitted"]
+    own = admitted(agency, home)
+    assert join(agency, home)["is_admitted"]
+    ask("staff", "revoke", own, "--agency-dir", agency.directory)
+    wait_published(agency)
+    say("join", "--home", home, code=4)
+
+
+@pytest.mark.parametrize("lie", ["own key", "false signature", "grant of another key", "not in the log"])
+def test_a_node_cannot_make_up_a_grant(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, lie: str
+) -> None:
+    agency, home = served(tmp_path, nodes), tmp_path / "head"
+    own = bytes.fromhex(join(agency, home)["key"])
+    granted = key("other").public_key if lie == "grant of another key" else own
+    grant = Grant(key=granted, scope=bytes(32), valid_from=0, valid_until=50_000)
+    entry = agency.public([format_governance(grant)], by="system" if lie == "own key" else "registrar")
+    if lie == "false signature":
+        entry = replace(entry, signature=bytes(64))
+    leaf = make_leaf(entry, prev=bytes(32), received_hour=HOUR)
+    checkpoint = Checkpoint(origin=str(agency.origin), size=1, root=leaf.hash)
+    note = sign_checkpoint(checkpoint, key("thief" if lie == "not in the log" else "district log"))
+    receipt = format_proof(TlogProof(extra=leaf.raw, index=0, hashes=(), checkpoint=note))
+    answer = Response(status=200, body=receipt, content_type=TEXT)
+    monkeypatch.setattr(routes, "_key_response", lambda *_: answer)
+    if lie == "not in the log":
+        say("join", "--home", home, code=1)
+    else:
+        assert not join(agency, home)["is_admitted"]
+
+
+def test_a_card_that_the_root_key_has_not_signed_makes_no_workspace(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    agency = served(tmp_path, nodes)
+    log = agency.world.logs["district"]
+    cards = format_card_entries([log.entry([log.card()], by="registrar")])
+    monkeypatch.setattr(Replicas, "card_entries", lambda _: cards)
+    say("join", agency.invitation, "--school", "school-7", "--home", tmp_path / "head", code=3)
+    assert not (tmp_path / "head").exists()
+
+
+def test_a_node_tells_nothing_of_a_grant_before_it_is_published(tmp_path: Path, nodes: Nodes) -> None:
+    agency = founded(tmp_path, publish_interval_s=3600)["district"]
+    nodes.serve(agency)
+    joined = join(agency, tmp_path / "head")
+    ask("admit", joined["check_code"], *RIGHTS, "--yes", "--dir", agency.directory)
+    assert not join(agency, tmp_path / "head")["is_admitted"]
