@@ -179,7 +179,7 @@ def _is_ended(connection: socket.socket) -> bool:
 
 def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """A school may share its address with an attacker, so the oldest silent connection ends first."""
-    monkeypatch.setattr(server, "OF_NETWORK_MAX", 8)
+    monkeypatch.setattr(server, "OPEN_MAX", 8)
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 3600.0)
     request = "GET /here HTTP/1.1\nHost: x\nConnection: close\n\n"
     with contextlib.ExitStack() as held:
@@ -191,7 +191,7 @@ def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: 
 
 def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """If requests under way take every place, the newcomer is turned away."""
-    monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
+    monkeypatch.setattr(server, "OPEN_MAX", 2)
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
@@ -205,12 +205,29 @@ def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytes
 
 def test_a_proxy_may_have_more_connections_than_a_network(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """All schools and families of a region come through it."""
+    monkeypatch.setattr(server, "OPEN_MAX", 5)
     monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
-        busy = [held.enter_context(connection) for connection in flood(port, PROXY, 5, begun)]
-        assert all(connection.recv(100).startswith(b"HTTP/1.1 100") for connection in busy)
+        [silent] = map(held.enter_context, flood(port, "127.0.0.77", 1))
+        for _ in range(5):
+            [busy] = map(held.enter_context, flood(port, PROXY, 1, begun))
+            assert busy.recv(100).startswith(b"HTTP/1.1 100")
+        assert _is_ended(silent)
+
+
+def test_a_network_may_exceed_its_share_until_the_server_is_full(
+    port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Hundreds of parents share an address. Then they lose a connection, and not a school elsewhere."""
+    monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
+    monkeypatch.setattr(server, "OPEN_MAX", 8)
+    monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 3600.0)
+    with contextlib.ExitStack() as held:
+        [school] = map(held.enter_context, flood(port, "127.0.0.77", 1))
+        first, *others = map(held.enter_context, flood(port, "127.0.0.2", 8))
+        assert select.select([school, first, *others], [], [], 20)[0] == [first]
 
 
 def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
