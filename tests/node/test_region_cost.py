@@ -30,6 +30,7 @@ from node.store.sqlite import SqliteDatabase
 from node.turns import finish
 from pledger.protocol.entries import format_batch
 from pledger.protocol.messages import ProblemDocument, Request
+from pledger.protocol.procedures import KEYS_PATH
 from pledger.protocol.restore import Resend, SlipList, StaffRequest
 from pledger.protocol.signed_request import NewsCursor, OfStaff, ask_news, sign_as
 from tests.support.agencies import mark
@@ -220,6 +221,8 @@ def submit(meter: Meter, family: Family) -> None:
     assert meter.route(operations.SUBMIT_BATCH.path, operations.SUBMIT_BATCH.path, batch).status == 200
     receipt = f"{path}/{marks[0].entry.header.entry_id.hex()}"
     assert meter.route(operations.RECEIPT.path, receipt).status == 200
+    key_receipt = f"{KEYS_PATH}/{marks[0].entry.header.author.hex()}"
+    assert meter.route(operations.KEY_RECEIPT.path, key_receipt).status == 200
 
 
 def catch_up_after_a_loss(meter: Meter, family: Family, others: list[Family]) -> None:
