@@ -18,7 +18,8 @@ from pathlib import Path
 import pytest
 
 USER = "pledger"
-_SETTINGS = ("listen_addresses=", "fsync=off", "max_connections=50", "shared_buffers=32MB")
+_SETTINGS = ("listen_addresses=", "max_connections=50")
+_FOR_TESTS = ("fsync=off", "shared_buffers=32MB")
 """Without fsync: what a killed server wrote is there, as the machine goes on."""
 START_S = 60
 _numbers = itertools.count()
@@ -39,9 +40,12 @@ def find_programs() -> Path | None:
 class PostgresServer:
     """A server that a test can `kill` and `start`."""
 
-    def __init__(self, programs: Path) -> None:
+    def __init__(self, programs: Path, *, is_durable: bool = False) -> None:
+        """Start a new server: in memory, or with ``is_durable`` on the disk and with the usual settings."""
         memory = Path("/dev/shm")
-        self.folder = Path(tempfile.mkdtemp(prefix="pledger-pg-", dir=memory if memory.is_dir() else None))
+        parent = "/var/tmp" if is_durable else memory if memory.is_dir() else None
+        self.folder = Path(tempfile.mkdtemp(prefix="pledger-pg-", dir=parent))
+        self._settings = _SETTINGS if is_durable else _SETTINGS + _FOR_TESTS
         self.programs = programs
         self._user = None
         if os.getuid() == 0:  # as which it refuses to run
@@ -59,7 +63,7 @@ class PostgresServer:
 
     def start(self) -> None:
         """Start the server, and wait until the server answers."""
-        settings = [f"-c{setting}" for setting in (*_SETTINGS, f"unix_socket_directories={self.folder}")]
+        settings = [f"-c{setting}" for setting in (*self._settings, f"unix_socket_directories={self.folder}")]
         self._process = self._run("postgres", f"-D{self.folder / 'data'}", *settings)
         end = time.monotonic() + START_S
         while True:

@@ -24,7 +24,7 @@ from tests.support.agencies import mark, records_of
 from tests.support.links import OF_FAMILY, terms
 from tests.support.memory_ledger import DAY, key, portfolio_of, record, seed
 from tests.support.school import MARKS, Parent, Staff, opened, slip_fields
-from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, LocalAgency
 
 CLERK, DEPUTY = 0, 1
 """The numbers of two members of staff at each school. All further members are clerks."""
@@ -32,6 +32,11 @@ CLERK, DEPUTY = 0, 1
 
 def unit_of(school: int) -> str:
     return f"school-{school}"
+
+
+def printed_seed(pupil: str) -> bytes:
+    """Return the secret on a pupil's first slip."""
+    return seed(f"slip {pupil}")[:16]
 
 
 def answered(answer: object) -> Mapping[str, Any]:
@@ -70,6 +75,9 @@ class Region(LocalAgency):
     _pupils: Iterator[int] = field(default_factory=count)
     _numbers: Iterator[int] = field(default_factory=count)
 
+    def take(self, *submissions: Submission, hour: int | None = None) -> bytes:
+        return super().take(*submissions, hour=hour or self.now_ms // HOUR_MS)
+
     def staff(self, school: int, number: int = CLERK) -> Staff:
         return Staff(self.agency, self.node, f"staff {school} {number}", self.now_ms)
 
@@ -85,7 +93,7 @@ class Region(LocalAgency):
 
     def grants(self, school: int, numbers: Iterable[int], years_ago: int = 0) -> Submission:
         """Return an entry that grants these members of staff for a year, each with a new salt."""
-        first_day, bodies, openings = DAY - 3 - 365 * years_ago, [], []
+        first_day, bodies, openings = self.now_ms // MS_PER_DAY - 3 - 365 * years_ago, [], []
         for number in numbers:
             role = "deputy_head" if number == DEPUTY else "clerk"
             opening = self.agency.scope_opening(str(next(self._numbers)), unit=unit_of(school), role=role)
@@ -108,7 +116,7 @@ class Region(LocalAgency):
         unit, families, records = unit_of(school), [], []
         for _ in range(pupils):
             name = f"pupil {next(self._pupils)}"
-            parent = Parent(self.agency, self.node, seed=seed(f"slip {name}")[:16])
+            parent = Parent(self.agency, self.node, seed=printed_seed(name))
             results = [mark(name, f"subject {number}", school=unit) for number in range(marks)]
             notice, enrolment, _ = records_of(name, school=unit)
             printed = slip_key(parent.seed)

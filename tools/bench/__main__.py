@@ -20,10 +20,10 @@ from tools.bench import report, scale
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
 
-SCHOOL = "old_school"
-"""The part with what users wait for, which has a table of its own."""
+OWN_TABLES = ("region", "old_school")
+"""The parts with what users wait for. Each has a table of its own."""
 PARTS = (
-    SCHOOL,
+    *OWN_TABLES,
     "importing",
     "large_log",
     "verifying",
@@ -59,7 +59,8 @@ def main() -> None:
     if options.only:
         report.publish(options.only, results[options.only], is_kept=is_kept)
         return
-    report.publish(SCHOOL, results.pop(SCHOOL), is_kept=is_kept)
+    for part in OWN_TABLES:
+        report.publish(part, results.pop(part), is_kept=is_kept)
     others = [result for of_part in results.values() for result in of_part]
     report.publish("bench", others, is_kept=is_kept)
     scale.publish(others, is_kept=is_kept)

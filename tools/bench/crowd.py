@@ -123,6 +123,21 @@ def run_crowd(
     return result
 
 
+def visit_in_turn(url: str, slips: Sequence[OpenedSlip]) -> None:
+    """Let a parent for each slip visit, one after the other; raise a `LedgerError` if any is not served."""
+
+    async def visit_all() -> None:
+        for number, slip in enumerate(slips):
+            async with _session(_address_of(number)) as session:
+                await _visit(session, url, slip, CrowdResult())
+
+    asyncio.run(visit_all())
+
+
+def _address_of(parent: int) -> str:
+    return f"127.1.{parent // 250}.{parent % 250 + 1}"
+
+
 def _session(address: str) -> aiohttp.ClientSession:
     connector = aiohttp.TCPConnector(local_addr=(address, 0), ssl=False)
     timeout = aiohttp.ClientTimeout(total=ANSWER_S)
@@ -161,7 +176,7 @@ def _run_wave(url: str, slips: Sequence[OpenedSlip], within_s: float, is_one_add
     async def arrive(number: int) -> None:
         await asyncio.sleep(within_s * number / len(slips))
         start_s = time.monotonic()
-        address = SHARED_ADDRESS if is_one_address else f"127.1.{number // 250}.{number % 250 + 1}"
+        address = SHARED_ADDRESS if is_one_address else _address_of(number)
         try:
             async with _session(address) as session:
                 await _visit(session, url, slips[number], result)

@@ -14,6 +14,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Literal, TypeAlias
 
@@ -88,6 +89,19 @@ def measure(work: Measurement, size: Size) -> Result:
 def processor_s(pid: int) -> float:
     """Return the processor time that a running process has used."""
     return time.clock_gettime(~pid << 3 | 2)  # the id that clock_getcpuclockid returns on Linux
+
+
+def spent_s(pid: int, work: Callable[[], object]) -> float:
+    """Return the processor time that a process uses while ``work`` runs."""
+    before_s = processor_s(pid)
+    work()
+    return processor_s(pid) - before_s
+
+
+def wait_until_idle(pid: int) -> None:
+    """Wait until a process has finished its work in the background."""
+    while spent_s(pid, partial(time.sleep, 1.5)) > 0.03:
+        pass
 
 
 def children_s() -> float:

@@ -12,7 +12,6 @@ import argparse
 import re
 import shutil
 import subprocess
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
@@ -20,7 +19,7 @@ from functools import cached_property, partial
 from itertools import cycle, product
 from pathlib import Path
 
-from pledger.workspace.catch_up import catch_up
+from pledger.workspace.catch_up import Watch, fetch_digest
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient
@@ -36,6 +35,8 @@ from tools.bench.measuring import (
     peak_mb,
     processor_s,
     scratch_folder,
+    spent_s,
+    wait_until_idle,
 )
 from tools.bench.school_years import CLASS_SIZE, SUBJECTS, TERMS, YEAR, local_id
 
@@ -56,10 +57,10 @@ class RunningSchool:
         nodes = Nodes()
         stack.callback(nodes.end)
         self._node_pid = nodes.start(self._clerk.agency).process.pid
-        _wait_until_idle(self._node_pid)
+        wait_until_idle(self._node_pid)
 
     def append_at_node(self) -> float:
-        return _spent_s(self._node_pid, self._append)
+        return spent_s(self._node_pid, self._append)
 
     def append_at_clerk(self) -> float:
         before_s = children_s()
@@ -68,13 +69,20 @@ class RunningSchool:
 
     def idle_round(self) -> float:
         """Ask the node what an open office asks once a minute."""
-        with at_work(self._clerk) as session:
-            return _spent_s(self._node_pid, lambda: catch_up(session, "receipts", "rights"))
+        watch = Watch()
+
+        def run_round() -> None:
+            with at_work(self._clerk) as session:
+                watch.catch_up(session, fetch_digest(session), "receipts", "rights")
+
+        for _ in range(2):  # the first round may change the workspace
+            run_round()
+        return spent_s(self._node_pid, run_round)
 
     def unlock(self) -> float:
         with ExitStack() as stack:
             pid, office = self._start_office(stack)
-            return _spent_s(pid, partial(office.press, "Open", passphrase=PASSPHRASE))
+            return spent_s(pid, partial(office.press, "Open", passphrase=PASSPHRASE))
 
     def class_page(self) -> float:
         return self._visit(next(self._class_pages))
@@ -84,7 +92,7 @@ class RunningSchool:
 
     def page_after_change(self) -> float:
         """Record a mark by a command, and open the table of all classes."""
-        _wait_until_idle(self._office[0])
+        wait_until_idle(self._office[0])
         self._append()
         return self._visit("classes")
 
@@ -98,7 +106,7 @@ class RunningSchool:
 
     def unchanged_marks(self) -> float:
         assert self._first_import_s
-        return _spent_s(self._node_pid, self._import)
+        return spent_s(self._node_pid, self._import)
 
     def september(self) -> float:
         """Let the node check an enrolment of each pupil, and then record them."""
@@ -112,14 +120,14 @@ class RunningSchool:
     @cached_property
     def _first_import_s(self) -> float:
         before_s = children_s()
-        return _spent_s(self._node_pid, self._import) + children_s() - before_s
+        return spent_s(self._node_pid, self._import) + children_s() - before_s
 
     @cached_property
     def _office(self) -> tuple[int, OfficeClient]:
         """The process id and the client of an unlocked office."""
         pid, office = self._start_office(self._stack)
         office.press("Open", passphrase=PASSPHRASE)
-        _wait_until_idle(pid)
+        wait_until_idle(pid)
         return pid, office
 
     @cached_property
@@ -139,7 +147,7 @@ class RunningSchool:
 
     def _visit(self, page: str) -> float:
         pid, office = self._office
-        seconds = _spent_s(pid, partial(office.get, page))
+        seconds = spent_s(pid, partial(office.get, page))
         assert office.status == 200, office.text
         return seconds
 
@@ -246,19 +254,6 @@ def _works(folder: Path, pupils: int, lines: Iterable[Line]) -> Iterator[Measure
                 at_least=False,
                 rounds=line.rounds,
             )
-
-
-def _spent_s(pid: int, work: Callable[[], object]) -> float:
-    """Return the processor time that a process uses while ``work`` runs."""
-    before_s = processor_s(pid)
-    work()
-    return processor_s(pid) - before_s
-
-
-def _wait_until_idle(pid: int) -> None:
-    """Wait until a process has finished its work in the background."""
-    while _spent_s(pid, partial(time.sleep, 1.5)) > 0.03:
-        pass
 
 
 def _address_of(office: subprocess.Popen[str]) -> str:
