@@ -20,6 +20,7 @@ from pathlib import Path
 
 from ledger.crypto import SigningKey
 from node.service.node import Node
+from node.service.notes import SCRUB_FILE, ScrubNote, write_note
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import ask_digest
@@ -30,7 +31,7 @@ from tests.support.operator_commands import founded
 from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.region import Region, printed_seed, unit_of
 from tests.support.school import Parent
-from tools.bench import filled
+from tools.bench import filled, libsodium
 from tools.bench.crowd import CrowdResult, OpenedSlip, run_crowd, visit_in_turn
 from tools.bench.measuring import ROUNDS, Measurement, Size, children_s, spent_s, wait_until_idle
 
@@ -102,6 +103,8 @@ def _write_region(folder: Path, sizes: Sizes, schools: int) -> None:
         _open_slips(agency, node, range(sizes.parents))
         region.now_ms -= HOUR_MS
         region.next_hour()
+    # The daily check of the databases takes a twentieth of the thread, which would count against requests.
+    write_note(agency.config().data / SCRUB_FILE, ScrubNote(begun_s=_now_ms() // 1000))
 
 
 class MeasuredRegion:
@@ -279,6 +282,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         for parents, hours in ((200_000, 1.1), (1_000_000, 5.6)):
             cost = partial(MeasuredRegion.hours_for, parents=parents)
             yield line(f"a visit by each of {parents:,} parents, through nginx", cost, hours, "hours")
+        yield Measurement(name="a signature check; the goals assume 80 µs", unit="µs", ours=_signature_us)
         yield line("an idle office's minute", MeasuredRegion.idle_minute, 5, "ms")
         yield line("a parent's visit, 200 marks, without nginx", MeasuredRegion.visit, 20, "ms")
         yield line("the first visit after a grant", MeasuredRegion.visit_after_grant, 20, "ms")
@@ -340,6 +344,10 @@ def _crowd_lines(region: MeasuredRegion, sizes: Sizes, store: str) -> Iterator[M
     yield line("the longest visit", "s", lambda result: result.longest_visit_s, None)
     yield line("failed", "appends", lambda result: len(result.failed_appends), 0)
     yield line("95 of 100 appends wait at most", "idle waits", lambda result: result.wait_ratio(95), 5)
+
+
+def _signature_us() -> float:
+    return 1e6 / libsodium.one_core()
 
 
 def _now_ms() -> int:
