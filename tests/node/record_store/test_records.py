@@ -7,9 +7,11 @@ import random
 import re
 import shutil
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -38,6 +40,7 @@ from node.store.logs import LogStore, StoredLeaf
 from node.store.sqlite import SqliteDatabase
 from node.turns import finish
 from tests.support.agencies import REPOSITORY
+from tests.support.postgres_server import PostgresServer
 
 LOG = "demo/school/1"
 MASTER = b"m" * 32
@@ -539,7 +542,7 @@ def test_a_crash_after_the_keys_leaves_bodies_erased(
     node.put(entry)
     gone, kept = entry.records
 
-    def fail() -> None:
+    def fail(*_: object, **__: object) -> None:
         raise StoreError("power cut")
 
     with monkeypatch.context() as patch:
@@ -633,3 +636,30 @@ def test_only_the_listed_modules_delete_rows() -> None:
         "node/record_store/sealed_table.py",  # journal rows, visits, and requests that are settled
     }
     assert len(re.findall(r"DELETE FROM", (REPOSITORY / "node/store/logs.py").read_text())) == 1
+
+
+@pytest.mark.slow
+def test_an_erasure_on_postgresql_scans_no_table_of_records(
+    tmp_path: Path, postgres: PostgresServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The server chooses its plans by statistics, and has none for a table that is filled just before."""
+    node = NodeStores(tmp_path, places=(postgres.new_database(), postgres.new_database()))
+    entry, database, plans = node.entry(0, [pseudonym(1)]), node.database, list[str]()
+    node.put(entry)
+    with database.transaction():
+        numbers = "FROM generate_series(1, 20000) AS n"
+        database.write(f"INSERT INTO record SELECT -n, int8send(n), n, int8send(n) {numbers}")
+        database.write(f"INSERT INTO portfolio SELECT int8send(n / 200), int8send(n), -n {numbers}")
+        database.write("ANALYZE record, portfolio")
+    rows = database.rows
+
+    def explaining(run: Callable[..., object], sql: str, *values: Any) -> object:
+        plans.extend(line for (line,) in rows(f"EXPLAIN {sql}", *values))
+        return run(sql, *values)
+
+    for name in ("rows", "write"):
+        monkeypatch.setattr(database, name, partial(explaining, getattr(database, name)))
+    node.bodies.erase([entry.records[0].record_hash])
+    monkeypatch.undo()
+    node.close()
+    assert plans and not [line for line in plans if re.search(r"Seq Scan on (record|portfolio)\b", line)]
