@@ -10,6 +10,7 @@ import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -33,7 +34,7 @@ from pledger.protocol.messages import ProblemDocument, Request
 from pledger.protocol.procedures import KEYS_PATH
 from pledger.protocol.restore import Resend, SlipList, StaffRequest
 from pledger.protocol.signed_request import NewsCursor, OfStaff, ask_news, sign_as
-from tests.support.agencies import mark
+from tests.support.agencies import found_agencies, mark
 from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.region import CLERK, DEPUTY, Family, Region, answered, unit_of
@@ -329,3 +330,23 @@ def test_no_request_costs_more_in_a_wider_or_older_region(
         if steps > 1.2 * small[case][name] + SLACK and not BOUNDED.match(name)
     }
     assert not grown, "\n".join(f"{name}: {steps}" for name, steps in sorted(grown.items()))
+
+
+def test_a_new_school_does_not_pay_for_a_loss_that_is_long_over(tmp_path: Path) -> None:
+    """The new school has not caught up with that loss, and a start forgets for whom all schools wait."""
+    costs = []
+    for schools in (2, 12):
+        agency = found_agencies(tmp_path / str(schools))["district"]
+        region = Region(agency, agency.node(), keys_per_school=1)
+        region.add_schools(schools)
+        loss = region.note_loss()
+        for school in range(1, schools + 1):
+            answered(region.staff(school).ask("resent", loss=loss.id))
+        region.add_schools(1)
+        start_again(region)
+        with closing(region.node):
+            assert not region.node.stores.losses.waiting
+            ask = partial(region.staff(region.schools).ask, "losses")
+            costs.append(cost_of(region, ask).total())
+            assert answered(ask())["waits"]
+    assert costs[1] < 1.2 * costs[0]
