@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from ledger.records.rights import is_kept_by
-from tests.support.clerks import RESULTS, Clerk, clerk_of, give_names, grant
+from pledger.workspace.catch_up import fetch_digest
+from pledger.workspace.colleagues.exchange import add_file, file_for
+from pledger.workspace.store.hidden import HIDDEN
+from pledger.workspace.sync.family_news import fetch_family_news
+from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, give_names, grant
+from tests.support.family_slips import slips_of
+from tests.support.pupil_changes import at_work
 
 EXAMS = (
     RESULTS.replace("q1", "year")
@@ -55,3 +62,28 @@ def test_an_issuer_neither_reads_nor_changes_what_the_school_recorded(school: Cl
     assert "only exams records and corrects this" in told
     marks = office.file("marks.csv", RESULTS.replace("Алгебра", "География"))
     assert "record.scope" in office.type("import", marks, "--yes", code=4).stderr
+
+
+@pytest.mark.slow
+def test_an_issuer_hides_an_award_even_if_its_class_register_lacks_the_pupil(
+    tmp_path: Path, school: Clerk
+) -> None:
+    """From a colleague who may no longer change names, only the entries are taken."""
+    jury: dict[str, Any] = {"unit": "jury", "is_issuer": True}
+    first, second = (clerk_of(school.agency, tmp_path / name, name, **jury) for name in ("first", "second"))
+    grant(school.agency, "first", "second", role="deputy_head", **jury)
+    give_names(school, first)
+    first.type("import", first.file("awards.csv", awards(1)), "--yes")
+    [award] = first.entries()[-1].records
+    with at_work(first) as session:
+        data = file_for(session, bytes.fromhex(second.key)).data
+    with at_work(second) as session:
+        assert add_file(session, data, bytes.fromhex(first.key), sharing=()).entries == 1
+        before = fetch_digest(session)
+    slips_of(school, "7a-01")[0].open().ask("erase", {"kinds": ["contest_award"], "period": ""})
+    for computer in (first, second):
+        with at_work(computer) as session:
+            assert fetch_family_news(session)
+            assert HIDDEN.read(session.store).requested == {award.hash}, computer.home.name
+    with at_work(second) as session:
+        assert fetch_digest(session) != before
