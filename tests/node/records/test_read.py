@@ -264,7 +264,7 @@ def _fail(*_: object) -> None:
 
 @pytest.mark.slow
 def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgency) -> None:
-    """4,100 rows need two entries in the same hour."""
+    """4,100 rows are padded to 8,192, and need 16 entries in the same hour."""
     assert isinstance(local.person().read(ANNA[2].hash), Record)
     access = local.node.records.requests.access
     [first] = [row.record for row in access.journal.waiting()]
@@ -273,7 +273,7 @@ def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgen
             access.journal.add(_like(first, number))
     size = local.node.own.sequencer.state.size
     local.node.records.enter_journal(NOW_MS + HOUR_MS)
-    assert local.node.own.sequencer.state.size == size + 2
+    assert local.node.own.sequencer.state.size == size + 16
     assert (len(local.family_sees()), local.rows()) == (4100, 0)
 
 
