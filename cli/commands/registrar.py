@@ -286,7 +286,7 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
     warn_of_ending_rights(agency.path, now().date())
 
 
-@command("list", "pledger staff list", "pledger staff list --school school-12")
+@command("list", "pledger staff list", "pledger staff list --school school-1")
 @click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another URL of the node.")

@@ -31,7 +31,7 @@ from tests.support.operator_commands import founded
 from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.region import Region, printed_seed, unit_of
 from tests.support.school import Parent
-from tools.bench import filled, libsodium
+from tools.bench import filled, libsodium, report
 from tools.bench.crowd import CrowdResult, OpenedSlip, run_crowd, visit_in_turn
 from tools.bench.measuring import ROUNDS, Measurement, Size, children_s, spent_s, wait_until_idle
 
@@ -208,7 +208,9 @@ class MeasuredRegion:
             partial(wait_for, has_entered, "the hourly entry", 600),
         ]
         with self._behind_nginx() as url:
-            return run_crowd(url, self._crowd, next_submission, meanwhile=meanwhile)
+            result = run_crowd(url, self._crowd, next_submission, meanwhile=meanwhile)
+        report.say(str(result))
+        return result
 
     def move_to(self, server: PostgresServer) -> None:
         self._stop()
