@@ -1,7 +1,7 @@
 """Runs the benchmarks: ``python -m tools.bench [--only PART] [--quick] [--scratch DIR]``.
 
 First all parts write their files, on all cores. Then the parts are measured one after the other. A whole run
-at full size writes its tables into docs/PERFORMANCE.md and docs/SCALE.md, and so does ``--only gossiping``.
+at full size writes its tables into docs/PERFORMANCE.md and docs/SCALE.md. So does a part with its own table.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def main() -> None:
         for part in parts:
             with closing(_module(part).works(Path(scratch) / part, size)) as works:
                 results[part] = report.measure_aloud(works, size)
-    is_kept = size == "full" and options.only in (None, GOSSIP)
+    is_kept = size == "full" and options.only in (None, GOSSIP, *OWN_TABLES)
     if options.only:
         report.publish(options.only, results[options.only], is_kept=is_kept)
         return
