@@ -169,14 +169,15 @@ class _Watch:
         run_charged, answer = Turns._run_charged, Service.answer
 
         def run_timed(turns: Turns, payer: Any, *call: Any) -> Any:
-            if payer.address not in self.holds_s:
+            holds_s = self.holds_s.get(payer.address.rpartition(" at ")[2])
+            if holds_s is None:
                 return run_charged(turns, payer, *call)
             self.begun += 1
             start_s = time.thread_time()
             try:
                 return run_charged(turns, payer, *call)
             finally:
-                self.holds_s[payer.address].append(time.thread_time() - start_s)
+                holds_s.append(time.thread_time() - start_s)
                 self.ended += 1
 
         async def answer_counted(service: Service, request: Request) -> Response:
