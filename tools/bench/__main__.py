@@ -55,7 +55,7 @@ def main() -> None:
         for part in parts:
             with closing(_module(part).works(Path(scratch) / part, size)) as works:
                 results[part] = report.measure_aloud(works, size)
-    is_kept = size == "full" and options.only in (None, GOSSIP, *OWN_TABLES)
+    is_kept = size == "full" and options.only in (None, *OWN_TABLES)
     if options.only:
         report.publish(options.only, results[options.only], is_kept=is_kept)
         return

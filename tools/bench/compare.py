@@ -1,8 +1,7 @@
 """Runs an earlier revision and the work tree in turns: ``python -m tools.bench.compare REVISION``.
 
 Each side is measured by its own benchmarks, with the same sizes, the same Python and the same libraries.
-Libraries that only the earlier revision needs are installed into a temporary folder. A run at full size
-writes its table into docs/PERFORMANCE.md.
+Libraries that only the earlier revision needs are installed into a temporary folder.
 """
 
 from __future__ import annotations
@@ -80,7 +79,7 @@ def main() -> None:
         closing(_works(options.revision, Path(scratch), size)) as works,
     ):
         results = report.measure_aloud(works, size)
-    report.publish("compare", results, is_kept=size == "full")
+    report.publish("compare", results, is_kept=False)
 
 
 def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
