@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import get_args
+from typing import cast, get_args
 
 import click
 
@@ -19,8 +19,9 @@ from cli.terminal.results import answer_of
 from ledger.schema.record_types import school_year
 from pledger.base.files import hash_file
 from pledger.drafts.cells import clean
+from pledger.drafts.values import value_of
 from pledger.errors import Usage
-from pledger.i18n import headings, say
+from pledger.i18n import headings, say, translated
 from pledger.protocol.messages import Unreachable
 from pledger.spoken import spoken, value_text
 from pledger.workspace.model.pupil import LEVEL, Pupil
@@ -38,20 +39,15 @@ MODEL = "model"
 @command(
     "enrol",
     'pledger enrol p2 "Tobias Quillfeather" --class 10A',
-    'pledger enrol p3 "Ada Byron" --class 7B --since 2026-09-01 --notice model --shown-on 2026-08-28',
+    'pledger enrol p3 "Ada Byron" --class 7B --since 2026-09-01 --how transfer --notice model '
+    "--shown-on 2026-08-28",
     "pledger enrol --print-notice",
 )
 @click.argument("local_id", metavar="LOCAL_ID", required=False)
 @click.argument("name", required=False)
 @click.option("--class", "class_name", metavar="CLASS", help="The class, with the number of its year.")
-@click.option(
-    "--since", type=ISO_DATE, help="The first day in this class; otherwise the start of the school year."
-)
-@click.option(
-    "--how",
-    type=click.Choice(get_args(EntryType)),
-    help="How the pupil came; otherwise new in a first class, re_entry after leaving, else transfer.",
-)
+@click.option("--since", type=ISO_DATE, help="The first day in this class. Nothing earlier can be recorded.")
+@click.option("--how", type=click.Choice(get_args(EntryType)), help="How the pupil came into this class.")
 @click.option(
     "--notice",
     type=ADDRESS,
@@ -86,9 +82,9 @@ def enrol_command(
 ) -> None:
     """Enrol one pupil. LOCAL_ID is the school's own number for the pupil.
 
-    The family must get a notice first. In a terminal the command shows what it will sign, and asks whether
-    they have got it. A script names --notice and --shown-on. Name and local id stay on this computer. For a
-    whole class use pledger import.
+    The family must get a notice first. In a terminal the command asks for what is missing, shows what it will
+    sign, and asks whether they have got the notice. A script names --since, --how, --notice and --shown-on.
+    Name, class and local id stay on this computer. For a whole class use pledger import.
 
     A local id belongs to one child for ever. A pupil who has left and comes back gets a new portfolio, and
     the family needs a new slip.
@@ -108,14 +104,28 @@ def enrol_command(
             "--notice FILE or --notice model (pledger enrol --print-notice prints that text)"
         )
     shown, notice_file = _notice(session, notice, shown_on or session.now().date(), offline=offline)
-    values = (clean(local_id), clean(name), clean(class_name))
-    how = how or _usual_entry(class_name, session.register.pupils.get(values[0]))
+    local_id, name, class_name = clean(local_id), clean(name), clean(class_name)
+    known = session.register.pupils.get(local_id)
+    is_new = known is None or bool(known.left)
+    if is_new and output.is_attended():
+        since, how = since or _ask_first_day(), how or _ask_entry_type()
     newcomer = Newcomer(
-        *values,
+        local_id,
+        name,
+        class_name,
         since=since or min(_start_of_school_year(session.now().date()), shown.shown_on),
-        how=how,
+        how=how or _usual_entry(class_name, known),
         confirmed=confirmed,
     )
+    assumed = [] if since else [f"--since {newcomer.since}"]
+    assumed += [] if how else [f"--how {newcomer.how}"]
+    if is_new and assumed:  # 0.1.0 documented these defaults, so its scripts keep them for one release
+        output.remark(
+            say(
+                "warning: assuming {options}. Give the true values: the next release requires them",
+                " ".join(assumed),
+            )
+        )
     enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
     if answered := confirmed_by_person(enrolment.problems, CHILD_DOUBTS):
         newcomer = replace(newcomer, confirmed=(*confirmed, *answered))
@@ -150,6 +160,27 @@ def _sign(
     answer = answer_of(recording)
     parts = answer.parts if is_asked else (table, *answer.parts)
     output.show_answer(replace(answer, parts=parts), enrolled=int(not recording.is_refused))
+
+
+def _ask(question: str, choices: Mapping[str, str]) -> str:
+    """Return a person's answer; raise `Usage` for an empty answer."""
+    if answer := clean(output.ask_choice(question, choices)):
+        return answer
+    raise Usage("no answer: nothing was signed")
+
+
+def _ask_first_day() -> datetime.date:
+    while True:
+        typed = _ask(say("Since when has the pupil attended this class? (YYYY-MM-DD)"), {})
+        day, fault = value_of(typed, {"format": "date"})
+        if not fault:
+            return datetime.date.fromisoformat(day)
+        output.remark(translated(fault))
+
+
+def _ask_entry_type() -> EntryType:
+    ways = {way: value_text("entry_type", way, {}) for way in get_args(EntryType)}
+    return cast("EntryType", _ask(spoken("label", "entry_type"), ways))
 
 
 def _start_of_school_year(today: datetime.date) -> datetime.date:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
+from cli.terminal.options import now
 from pledger.i18n import Language, in_language
 from tests.support.agencies import wait_for
 from tests.support.terminal import Terminal
@@ -29,6 +30,8 @@ class Newcomer:
             "Name of the school": school,
             "Its town (or nothing)": "",
             "Its telephone, for families (or nothing)": "01632 960123",
+            "Since when has the pupil attended this class? (YYYY-MM-DD)": str(now().date()),
+            "Number (or nothing)": "1",
             "Has the family been given this notice?": "y",
             "Vote for version {version} of the roster?": "y",
             "Open a new era of {agency}'s log? It cannot be taken back.": "y",

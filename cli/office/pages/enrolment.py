@@ -23,13 +23,14 @@ from cli.office.pages.pupils import (
 from cli.office.pages.records import other_pupils, shown_of
 from cli.office.pages.signing import ProposalTexts, propose, propose_draft, refusal_text, refuse
 from cli.office.web.answers import GoTo, Message, Page, PageRequest, in_address, page, path_of
-from cli.office.web.render import day
+from cli.office.web.render import day, word
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Row
 from pledger.i18n import family_languages, say
+from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.pupils.class_moves import (
@@ -51,8 +52,6 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
-ENTRIES = ("transfer", "new", "re_entry")
-"""Reasons for an enrolment: the child changes the school, enters a school for the first time, or returns."""
 
 
 @routes.form("add")
@@ -60,11 +59,19 @@ ENTRIES = ("transfer", "new", "re_entry")
 def add_pupil(office: Office, request: PageRequest) -> Job:
     """Show the form for a new pupil. If it is filled in, check the child like a row of a class list."""
     notice = shown_notice(office, request)
-    if not request.text("name") or request.text("change") or notice is None:
-        return _new_pupil_form(office, request, is_wrong=bool(request.text("name") and notice is None))
+    if not request.text("name") or request.text("change"):
+        return _new_pupil_form(office, request)
+    if notice is None:
+        return _new_pupil_form(
+            office, request, fault=say("Choose the notice that the family was shown, and the day.")
+        )
+    if not all(clean(request.text(name)) for name in ("class", "date", "entry_type")):
+        return _new_pupil_form(
+            office, request, fault=say("Give the class, the first day, and how the child came.")
+        )
     session = yield say("Asking the server")
     typed = {name: clean(request.text(name)) for name in ("name", "local_id", "class", "date", "entry_type")}
-    row = Row(file="", number=0, cells=typed, cell="1")
+    row = Row(file="", number=0, cells={name: text for name, text in typed.items() if text}, cell="1")
     enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
     [child] = enrolment.children
     if child.is_open:
@@ -84,6 +91,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     rows = [
         (say("Class"), "", child.row.cells["class"]),
         (say("First day in the class"), "", day(child.row.cells["date"])),
+        (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
         (say("Number"), "", child.pupil.local_id),
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
@@ -115,12 +123,11 @@ def last_notice(view: WorkspaceView) -> tuple[bytes, str] | None:
 
 
 def _new_pupil_form(
-    office: Office, request: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
+    office: Office, request: PageRequest, *, child: ListedChild | None = None, fault: str = ""
 ) -> Page:
     """Return the page with the form for a new pupil, with the typed values.
 
-    If ``child`` is given, the page asks a question about this child. ``is_wrong``: the notice or its day is
-    missing.
+    If ``child`` is given, the page asks a question about this child. ``fault`` says what is missing.
     """
     view = office.view()
     classes = {class_address(school_class): school_class.name for school_class in classes_of(view.register)}
@@ -130,21 +137,16 @@ def _new_pupil_form(
         classes=[*classes.values()],
         name=request.text("name"),
         class_name=request.text("class") or classes.get(request.text("in_class"), ""),
-        date=request.text("date") or office.today.isoformat(),
-        entry_type=request.text("entry_type") or ENTRIES[0],
-        entries=ENTRIES,
+        date=request.text("date"),
+        entry_type=request.text("entry_type"),
         has_patronymics="ru" in family_languages(view.record_schema),
         shown_on=request.text("shown_on") or office.today.isoformat(),
         notice=last_notice(view),
         is_model=bool(request.text("is_model")),
         child=child,
-        is_wrong=is_wrong,
-        status=422 if is_wrong else 200,
+        fault=fault,
+        status=422 if fault else 200,
     )
-
-
-FIRST_SCHOOL_DAY = (9, 1)
-"""Month and day on which a school year begins."""
 
 
 @routes.form("pupils/{pupil}/twice", pupil_in)
@@ -167,7 +169,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if not name:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
         title = say("Another class or name")
-        return pupil_page("name.html", pupil, title=title, classes=classes, today=office.today)
+        return pupil_page("name.html", pupil, title=title, classes=classes)
     session = yield say("Asking the server")
     current = session.register.pupils[pupil.local_id]
     needs_slip = name != current.name and bool(current.slip)
@@ -197,7 +199,7 @@ def move_up(office: Office, request: PageRequest, school_class: SchoolClass) -> 
             class_page=class_page,
             pupils=[(pupil, in_address(pupil.pseudonym), not chosen or pupil in chosen) for pupil in pupils],
             to=to_class or next_class(name),
-            date=day or _first_day(office.today, pupils),
+            date=day,
         )
     session = yield say("Asking the server")
     typed = {"to": to_class, "date": day, "chosen": " ".join(request.texts("chosen"))}
@@ -209,6 +211,8 @@ def _propose_move(
     office: Office, session: Session, shown: ProposalTexts, chosen: Sequence[Pupil], to_class: str, day: str
 ) -> Page:
     """Return the page that proposes to move pupils to a class, or the reasons against the move."""
+    if not day:
+        return refuse(shown, say("Give the first day in the new class."))
     pupils = {pupil.local_id: session.register.pupils[pupil.local_id] for pupil in chosen}
     move = move_pupils(session, [*pupils.values()], to_class, day)
     plan = plan_move(session, move)
@@ -227,10 +231,3 @@ def _propose_move(
     rows = [(pupil.name, pupil.class_name, move.classes[pupil.pseudonym]) for pupil in pupils.values()]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
     return propose(office, session, shown, plan.records, sign, rows, doubts_about(session, move))
-
-
-def _first_day(today: datetime.date, pupils: Sequence[Pupil]) -> str:
-    """Return the first day (ISO) of this school year as a default date; "" if a pupil has moved up since."""
-    first = datetime.date(today.year, *FIRST_SCHOOL_DAY)
-    first = first if first <= today else first.replace(year=today.year - 1)
-    return "" if any(pupil.since >= first.isoformat() for pupil in pupils) else first.isoformat()

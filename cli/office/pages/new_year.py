@@ -24,7 +24,7 @@ from pledger.i18n import say, translated
 from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import Pupil, some_of
 from pledger.workspace.pupils.class_moves import Move, check_enrolments_unchanged, draft_move
-from pledger.workspace.pupils.enrolment import ShownNotice, draft_leaving, read_enrolment, record_enrolment
+from pledger.workspace.pupils.enrolment import draft_leaving, read_enrolment, record_enrolment
 from pledger.workspace.pupils.new_year import (
     PREPARED_FROM_MONTH,
     Step,
@@ -99,6 +99,7 @@ def _page(office: Office, draft: YearDraft, *, error: ErrorMessage | None = None
         draft=draft,
         classes=_class_steps(view.register, draft),
         exit_types=view.record_schema.kinds["transfer"].schema["properties"]["exit_type"]["enum"],
+        entry_types=view.record_schema.kinds["enrolment"].schema["properties"]["entry_type"]["enum"],
         progress=progress_of(view.register, draft, office.today),
         unlisted=_unlisted(here, draft),
         overtaken=[pupil for pupil in here if pupil.pseudonym in draft.overtaken],
@@ -184,7 +185,7 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
 @routes.post("year/check")
 def check_step(office: Office, request: PageRequest) -> Job:
     """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
-    name, notice = request.text("step"), shown_notice(office, request)
+    name = request.text("step")
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)
     session = yield say("Asking the server")
@@ -201,7 +202,7 @@ def check_step(office: Office, request: PageRequest) -> Job:
     if name == "enrol" and (progress["leave"].due or progress["move"].due):
         return refuse(shown, say("Sign for the leavers and the classes first."))
     if name == "enrol":
-        return _propose_newcomers(office, session, shown, draft, notice)
+        return _propose_newcomers(office, session, shown, draft, request)
     return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
 
 
@@ -212,14 +213,15 @@ def _propose_steps(
     pairs = [
         (pupil, step)
         for pupil, step in _with_steps(session.register, year)
-        if bool(step.exit_type) == are_leaving
-        and year.day_of(pupil, office.today) <= office.today.isoformat()
+        if bool(step.exit_type) == are_leaving and year.day_of(pupil) <= office.today.isoformat()
     ]
     drafts, faults = list[Draft](), list[str]()
     writer = session.writer()
     for pupil, step in pairs:
+        if fault := year.order_fault(pupil):
+            faults.append(f"{pupil.name}: {translated(fault)}")
         try:
-            drafts.append(_draft_step(writer, year, pupil, step, office.today))
+            drafts.append(_draft_step(writer, pupil, step, year.day_of(pupil)))
         except ListRefused as error:
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
     if faults:
@@ -257,10 +259,10 @@ def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
     ]
 
 
-def _draft_step(writer: WriterContext, year: YearDraft, pupil: Pupil, step: Step, today: date) -> Draft:
+def _draft_step(writer: WriterContext, pupil: Pupil, step: Step, day: str) -> Draft:
     if step.exit_type:
-        return draft_leaving(writer, pupil, {"exit_type": step.exit_type, "date": year.day_of(pupil, today)})
-    return draft_move(writer, pupil, step.class_name, year.day_of(pupil, today))
+        return draft_leaving(writer, pupil, {"exit_type": step.exit_type, "date": day})
+    return draft_move(writer, pupil, step.class_name, day)
 
 
 def _step_text(step: Step) -> str:
@@ -268,13 +270,19 @@ def _step_text(step: Step) -> str:
 
 
 def _propose_newcomers(
-    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, notice: ShownNotice | None
+    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, request: PageRequest
 ) -> Page:
     """Propose the enrolment of the newcomers whose first day has come."""
+    notice = shown_notice(office, request)
     if notice is None:
         return refuse(shown, say("Choose the notice that the family was shown, and the day."))
-    rows = [child.row(number, year.first_day) for number, child in enumerate(year.newcomers, start=1)]
+    rows = [
+        child.row(number, year.first_day, request.text(f"how-{in_address(child.class_name)}"))
+        for number, child in enumerate(year.newcomers, start=1)
+    ]
     rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
+    if not all(row.cells["entry_type"] for row in rows):
+        return refuse(shown, say("Say how the new pupils of each class came."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:

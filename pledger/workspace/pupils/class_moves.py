@@ -45,8 +45,7 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
     drafts, writer = list[Draft](), session.writer()
     for pupil, enrolment in enrolled:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
-        cells = _enrolment_cells(pupil, given, "")
-        drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
+        drafts.append(_draft_enrolment(writer, pupil, given))
     verdicts = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
     if verdicts is None:
         return
@@ -109,8 +108,7 @@ def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date:
         raise Usage('{name} must begin with the class level, such as 8 or "8а"', repr(to_class))
     move, writer = Move(), session.writer()
     for pupil in leaving:
-        cells = _enrolment_cells(pupil, {"class_level": level[0]}, date)
-        move.drafts.append(typed_draft(writer, "enrolment", pupil.local_id, cells, say("Move up")))
+        move.drafts.append(draft_move(writer, pupil, to_class, date))
         move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
     return move
 
@@ -119,16 +117,12 @@ def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, day: str) -
     """Draft a pupil's enrolment in a class whose name has a level. Raises `ListRefused` if invalid."""
     level = LEVEL.search(class_name)
     assert level is not None
-    given = {"class_level": level[0], "entry_type": "other" if level[0] == pupil.level else "next_year"}
-    return typed_draft(
-        writer, "enrolment", pupil.local_id, _enrolment_cells(pupil, given, day), say("Move up")
-    )
+    entry_type = "next_year" if int(level[0]) > int(pupil.level or 0) else "other"
+    return _draft_enrolment(writer, pupil, {"class_level": level[0], "entry_type": entry_type, "date": day})
 
 
-def _enrolment_cells(pupil: Pupil, given: Mapping[str, str], date: str) -> dict[str, str]:
-    """Return the values for an enrolment. Values that are not ``given`` come from the class register."""
-    level = given.get("class_level", "")
-    stage = VOCATIONAL if pupil.stage == VOCATIONAL else stage_of(level)
+def _draft_enrolment(writer: WriterContext, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
+    """Draft an enrolment with ``cells``, and with the stage that follows from the class level."""
+    stage = VOCATIONAL if pupil.stage == VOCATIONAL else stage_of(cells["class_level"])
     stage = stage if pupil.stage else ""  # England's enrolments have no stage
-    defaults = {"stage": stage, "entry_type": "next_year", "date": date}
-    return {name: text for name, text in {**defaults, **given}.items() if text}
+    return typed_draft(writer, "enrolment", pupil.local_id, {**cells, "stage": stage}, say("Move up"))

@@ -4,6 +4,8 @@ A known local id is accepted only with the same name. A child in the class regis
 time. If a child has left and is in the list again, the child has come back and gets a new portfolio. If a
 child has the same name as a known pupil, both may be one child. In the last two cases only a person can
 decide, so the child is enrolled only after a confirmation.
+
+The first day and the way of entry are signed as the row has them. A row that lacks them has a problem.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from typing import Literal, TypeAlias
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
+from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, loose
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
@@ -31,7 +34,6 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
-ISO_DATE_CHARS = 10
 _CLASS = re.compile(
     r'(?:класс )?0?(1[0-2]|[0-9])[ "«_-]*((?:[а-яёa-z]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
 )
@@ -134,7 +136,7 @@ def read_enrolment(
         if stored.changes and stored.state == "refused"
     ]
     refused_pupils = [change.pupil for stored in refused for change in stored.changes]
-    finder = _ChildFinder(session, refused_pupils, notice, said, again=again)
+    finder = _ChildFinder(session, refused_pupils, said, again=again)
     children = [finder.find(row) for row in rows]
     drafts, problems = _drafts(session, children, notice)
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
@@ -201,19 +203,13 @@ class _ChildFinder:
         self,
         session: Session,
         before: Iterable[Pupil],
-        notice: ShownNotice,
         said: Mapping[str, bool],
         *,
         again: bool,
     ) -> None:
         """Index the class register. ``before`` are pupils of refused enrolments; ``said`` has choices."""
         register = session.register
-        self._unit, self._notice, self._said, self._again = (
-            session.workspace.settings.unit,
-            notice,
-            said,
-            again,
-        )
+        self._unit, self._said, self._again = session.workspace.settings.unit, said, again
         self._pupils = register.pupils
         pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
         self._before = {
@@ -228,7 +224,7 @@ class _ChildFinder:
 
     def find(self, row: Row) -> ListedChild:
         """Compare a class list's row with the register: the child is known, back again, new, or an error."""
-        row = self._with_defaults(row)
+        row = self._with_class(row)
         name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
         known = self._pupils.get(local_id) if local_id else self._find_in_class(name, row.cells["class"])
         if known is not None and not is_named(known.name, name):
@@ -244,20 +240,16 @@ class _ChildFinder:
             return self._returning_child(row, known) if known.left else self._already_enrolled(row, known)
         return self._new_child(row, name, local_id)
 
-    def _with_defaults(self, row: Row) -> Row:
-        """Return the row with level and stage of the class, and with default values for empty cells."""
+    def _with_class(self, row: Row) -> Row:
+        """Return the row with level and stage of the class."""
         cells = row.cells
         class_name, number = class_in_row(cells)
-        defaults = {
-            "entry_type": "new" if number in ("0", "1") else "next_year",
-            "date": self._notice.shown_on.isoformat(),
-        }
         follows = {
             "class": class_name,
             "class_level": number,
             "stage": cells.get("stage", "") or stage_of(number),
         }
-        return row._replace(cells={**defaults, **cells, **follows})
+        return row._replace(cells={**cells, **follows})
 
     def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
         called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
@@ -290,8 +282,10 @@ class _ChildFinder:
             name=known.name,
         )
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
-        day = max(row.cells["date"], known.left[:ISO_DATE_CHARS])
-        row = row._replace(cells={**row.cells, "entry_type": "re_entry", "date": day})
+        last_day = known.left.partition(",")[0]
+        if "" < row.cells.get("date", "") < last_day:
+            fault = Sentence("the pupil left on {day}: give the day of the return", last_day)
+            row, is_said = row._replace(faults={**row.faults, "date": fault}), False
         text = say("has left ({left}). Comes back: new portfolio", known.left)
         return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
 

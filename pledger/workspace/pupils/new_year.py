@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import date, timedelta
+from datetime import date
 from typing import NamedTuple
 
 from ledger.schema.record_types import RecordSchema
@@ -48,14 +48,13 @@ class ExpectedChild(NamedTuple):
     entry_type: str
     day: str
 
-    def row(self, number: int, first_day: str) -> Row:
-        """Return the child as a row of a class list."""
-        is_beginner = level_of(self.class_name) <= 1
+    def row(self, number: int, first_day: str, entry_type: str) -> Row:
+        """Return the child as a row of a class list. A person's answers stand for what the list lacked."""
         cells = {
             "name": self.name,
             "class": self.class_name,
             "date": self.day or first_day,
-            "entry_type": self.entry_type or ("new" if is_beginner else "transfer"),
+            "entry_type": self.entry_type or entry_type,
         }
         return Row(0, cells | ({LOCAL_ID: self.local_id} if self.local_id else {}), cell=str(number))
 
@@ -80,16 +79,19 @@ class YearDraft:
     overtaken: tuple[bytes, ...] = ()
     """Pupils whose step was replaced or dropped, because their class changed after the step was made."""
 
-    def day_of(self, pupil: Pupil, today: date) -> str:
-        """Return the day of a pupil's step. A pupil has at most one enrolment on a day."""
+    def day_of(self, pupil: Pupil) -> str:
+        """Return the day of a pupil's step."""
         step = self.steps[pupil.pseudonym]
-        if step.exit_type and not step.day and _enrolled_on(pupil) > self.last_day:
-            return today.isoformat()  # nobody leaves before coming
-        if step.exit_type:
-            return step.day or self.last_day
-        if _enrolled_on(pupil) < (first_day := step.day or self.first_day):
-            return first_day
-        return max(today, date.fromisoformat(_enrolled_on(pupil)) + timedelta(days=1)).isoformat()
+        return step.day or (self.last_day if step.exit_type else self.first_day)
+
+    def order_fault(self, pupil: Pupil) -> str:
+        """Return why a pupil's step needs a later day, or "". A pupil has at most one enrolment on a day."""
+        since, day = _enrolled_on(pupil), self.day_of(pupil)
+        if since < day or (since == day and self.steps[pupil.pseudonym].exit_type):
+            return ""
+        return Sentence(
+            "joined the present class on {day}: give a later day in the pupil's row of the draft", since
+        )
 
     def is_repeating(self, pupil: Pupil) -> bool:
         """Return whether a pupil's step leads to the level of the old year again."""
@@ -248,7 +250,7 @@ def progress_of(register: Register, draft: YearDraft, today: date) -> dict[str, 
     days: dict[str, list[str]] = {"leave": [], "move": []}
     for pupil in register.pupils.values():
         if step := draft.steps.get(pupil.pseudonym):
-            days["leave" if step.exit_type else "move"].append(draft.day_of(pupil, today))
+            days["leave" if step.exit_type else "move"].append(draft.day_of(pupil))
     days["enrol"] = [child.day or draft.first_day for child in draft.newcomers]
     return {
         name: Progress(due=len(all_days) - len(later), later=len(later), next_day=min(later, default=""))

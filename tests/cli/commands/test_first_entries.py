@@ -24,7 +24,8 @@ from tests.support.office_client import OfficeClient
 pytestmark = pytest.mark.slow
 
 SCHOOL = "St Brendan's School"
-NADIA = ("enrol", "p1", "Nadia O'Fernleigh", "--class", "10A")
+ENTRY = ("--since", "2026-09-01", "--how", "transfer")
+NADIA = ("enrol", "p1", "Nadia O'Fernleigh", "--class", "10A", *ENTRY)
 NOTICE = ("--notice", "model", "--shown-on", "2026-09-01")
 AWARD = (
     "append",
@@ -88,12 +89,29 @@ def test_nobody_is_enrolled_before_the_family_has_the_notice(user: NewUser) -> N
     assert "enrolled already" in user.say(*NADIA, *NOTICE)
 
 
+def test_a_person_is_asked_since_when_and_how_a_pupil_came(user: NewUser) -> None:
+    unsaid = (*NADIA[:5], *NOTICE)
+    for answers in ([""], ["2026-09-07", ""]):
+        user.run(*unsaid, answers=answers, code=2)
+    assert user.ask("pupils") == {"pupils": []}
+    user.run(*unsaid, answers=["September", "07.09.2026", "4"])
+    [fields] = fields_of(user, "enrolment")
+    assert (fields["date"], fields["entry_type"]) == ("2026-09-07", "next_year")
+    user.run(*AWARD)
+    user.run(*unsaid, answers=[])  # nothing is asked about an enrolled pupil
+
+
+def test_a_script_of_the_first_release_is_told_what_is_assumed(user: NewUser) -> None:
+    assert "--since 2026-09-01 --how transfer" in user.run(*NADIA[:5], *NOTICE).stderr
+    assert "--how" not in user.run("enrol", "p2", "Ada Byron", *NADIA[3:], *NOTICE).stderr
+
+
 def test_a_namesake_is_enrolled_only_after_a_yes(user: NewUser, tmp_path: Path) -> None:
     (tmp_path / "own.pdf").write_bytes(b"our own text")
     own = ("--notice", "own.pdf", *NOTICE[2:])
     user.run(*NADIA, *own)
     assert fields_of(user, "notice")[0]["text_hash"] == hashlib.sha256(b"our own text").hexdigest()
-    namesake = ("enrol", "p2", NADIA[2], "--class", "7B", *own)
+    namesake = ("enrol", "p2", NADIA[2], "--class", "7B", *ENTRY, *own)
     assert "--confirm pupil.namesake" in user.say(*namesake, code=4)
     user.run(*namesake, answers=["n"], code=4)
     user.run(*namesake, answers=["y"])

@@ -81,6 +81,30 @@ def test_an_enrolled_pupil_is_not_enrolled_again(computer: Computer, office: Off
     assert names(computer) == before
 
 
+@pytest.mark.parametrize("field", ["date", "entry_type"])
+def test_the_form_proposes_no_first_day_and_no_way_of_entry(office: OfficeClient, field: str) -> None:
+    office.get("add")
+    office.press("Check it", **{name: text for name, text in CHILD.items() if name != field})
+    assert office.status == 422 and "Sign" not in office.buttons
+
+
+def test_a_change_of_class_is_signed_on_the_given_day_and_is_no_move_up(
+    computer: Computer, office: OfficeClient
+) -> None:
+    office.get("add")
+    office.press("Check it", **CHILD | {"class": "7б"})
+    office.press("Sign")
+    office.follow("Another class or name")
+    office.press("Change", to="7а")
+    assert "Sign" not in office.buttons
+    office.follow("Back")
+    office.follow("Another class or name")
+    office.press("Change", to="7а", date="2026-12-07")
+    office.press("Sign")
+    [record] = computer.entries()[-1].records
+    assert (record.fields["date"], record.fields["entry_type"]) == ("2026-12-07", "other")
+
+
 def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
     office.get("add")
     text = office.press("Check it", **CHILD, shown_on="")

@@ -32,16 +32,17 @@ def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Node
     assert set(new_clerk.states()) == {"accepted"}
 
 
-@pytest.mark.parametrize(("level", "stage"), [(5, "basic"), (10, "secondary"), (4, "primary")])
+@pytest.mark.parametrize(
+    ("level", "stage", "how"),
+    [(5, "basic", "other"), (10, "secondary", "next_year"), (4, "primary", "other")],
+)
 def test_a_move_is_one_entry_whose_stage_follows_from_the_level(
-    offline_clerk: Clerk, level: int, stage: str
+    offline_clerk: Clerk, level: int, stage: str, how: str
 ) -> None:
     value = move_up(offline_clerk, "7", str(level), "2025-09-01", offline=True).value
     assert (value["waiting"], len(value["entries"])) == (3, 1)
     for record in offline_clerk.entries()[-1].records:
-        assert (
-            record.fields.items() >= {"entry_type": "next_year", "stage": stage, "class_level": level}.items()
-        )
+        assert record.fields.items() >= {"entry_type": how, "stage": stage, "class_level": level}.items()
 
 
 def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:

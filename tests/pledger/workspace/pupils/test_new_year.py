@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from datetime import date
 from hashlib import sha256
 
 import pytest
@@ -144,7 +143,7 @@ def test_a_day_in_a_class_list_is_used_or_named() -> None:
     result = listed(
         [ADA, BEN], "Byron Ada;8A;;2027-09-06", "O'Neill Ben;8A;;2021-09-01", "Wren Ida;7A;;2027-10-04"
     )
-    assert [result.draft.day_of(pupil, date(2027, 6, 1)) for pupil in (ADA, BEN)] == [
+    assert [result.draft.day_of(pupil) for pupil in (ADA, BEN)] == [
         "2027-09-06",
         "2027-09-01",
     ]
@@ -168,16 +167,16 @@ def test_a_list_of_leavers_names_the_classmates_whom_it_lacks() -> None:
         )
 
 
-def test_a_pupil_who_has_moved_up_already_moves_again_on_another_day() -> None:
+def test_a_pupil_who_has_moved_up_already_needs_a_later_day_from_a_person() -> None:
     moved = enrolled(ADA, "8A", "2027-09-01")
-    draft = brought_up_to_date(listed([moved], "Byron Ada;8B").draft, [moved])
-    assert draft.day_of(moved, date(2027, 9, 1)) == "2027-09-02"
+    assert brought_up_to_date(listed([moved], "Byron Ada;8B").draft, [moved]).order_fault(moved)
+    assert not listed([moved], "Byron Ada;8B;;2027-09-02").draft.order_fault(moved)
 
 
-def test_a_pupil_who_came_after_the_last_day_leaves_today() -> None:
+def test_a_pupil_who_came_after_the_last_day_needs_a_later_day_from_a_person() -> None:
     draft = replace(EMPTY, steps={ADA.pseudonym: Step(exit_type="transferred")})
-    assert draft.day_of(ADA, date(2027, 9, 5)) == "2027-07-20"
-    assert draft.day_of(enrolled(ADA, "8A", "2027-09-01"), date(2027, 9, 5)) == "2027-09-05"
+    assert (draft.day_of(ADA), draft.order_fault(ADA)) == ("2027-07-20", "")
+    assert draft.order_fault(enrolled(ADA, "8A", "2027-09-01"))
 
 
 @pytest.mark.parametrize(
