@@ -126,6 +126,8 @@ class CellProblem:
     code: str = INVALID
     """A rule of the ledger (`ledger.rules`), or the code of a check on this computer."""
     existing: ExistingRecord | None = None
+    enrolment: bytes | None = None
+    """For a day before the pupil's first enrolment: the hash of that enrolment, whose day may be wrong."""
     correction: tuple[tuple[str, str], ...] | None = None
     """For a conflict: the fields, as texts, by which a correction of ``existing`` would record the row."""
 

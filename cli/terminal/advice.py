@@ -305,6 +305,12 @@ def todo_text(problem: CellProblem) -> str:
     """Return the command or the advice that solves a problem; "" if the reason says enough."""
     if problem.correction is not None:
         return correction_command(problem) or say(NOTHING_DIFFERS)
+    if problem.enrolment is not None:
+        return say(
+            "if the pupil came earlier, correct the first day: in the office, on the pupil's page under "
+            "More; or type pledger correct {record} date=FIRST_DAY",
+            problem.enrolment.hex(),
+        )
     if problem.code == "pupil.left":
         return say("if you mean this pupil, add --left {local_id}", problem.value)
     if problem.code in LINE_DOUBTS:

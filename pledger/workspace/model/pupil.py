@@ -203,6 +203,11 @@ class Pupil:
         return next((movement for movement in reversed(self.movements) if "level" in movement.facts), None)
 
     @property
+    def first_enrolment(self) -> Movement | None:
+        """The oldest live enrolment. The ledger refuses the school's records from before its day."""
+        return next((movement for movement in self.movements if "level" in movement.facts), None)
+
+    @property
     def since(self) -> str:
         """The first day (ISO) in the present class level; an empty text if no record says the day."""
         enrolments = (movement for movement in reversed(self.movements) if "level" in movement.facts)

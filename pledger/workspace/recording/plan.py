@@ -30,7 +30,7 @@ from pledger.workspace.catch_up import catch_up
 from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
 from pledger.workspace.recording.submit import SubmitResult, record_drafts, rule_problem
 from pledger.workspace.store.history import live_in
-from pledger.workspace.store.register import NOBODY, PupilNames, changes_of
+from pledger.workspace.store.register import NOBODY, PupilNames, Register, changes_of
 from pledger.workspace.sync.session import Session
 
 ERASED = "record.erased"
@@ -45,6 +45,7 @@ class Verdicts:
     records: Sequence[Record]
     in_order: Sequence[CheckVerdict]
     record_schema: RecordSchema
+    register: Register
     own_key: bytes
 
     @property
@@ -85,6 +86,8 @@ class Verdicts:
             problem = withdrawn_problem(draft, verdict.text or "")
         else:
             problem = rule_problem(draft, verdict.rule or "", verdict.text or "")
+        if verdict.rule == "record.date":
+            return replace(problem, enrolment=self._later_enrolment(draft))
         if verdict.existing is None:
             return problem
         is_own = verdict.signer == self.own_key
@@ -95,6 +98,14 @@ class Verdicts:
             tuple(corrected(draft, self.record_schema).items()) if verdict.word == "conflict" else None
         )
         return replace(problem, existing=existing, correction=correction)
+
+    def _later_enrolment(self, draft: Draft) -> bytes | None:
+        """Return the hash of the pupil's first enrolment, if the draft has an earlier day."""
+        pupil = self.register.pupils.get(draft.local_id)
+        first = pupil.first_enrolment if pupil else None
+        names = self.record_schema.kinds[draft.kind].past_dates
+        days = [draft.fields[name] for name in names if name in draft.fields]
+        return first.record if first and any(day < first.day for day in days) else None
 
 
 def corrected(draft: Draft, record_schema: RecordSchema) -> dict[str, str]:
@@ -290,6 +301,7 @@ def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[
         records=records,
         in_order=verdicts,
         record_schema=session.record_schema,
+        register=session.register,
         own_key=session.signer.public_key,
     )
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -104,6 +105,15 @@ def test_a_person_is_asked_since_when_and_how_a_pupil_came(user: NewUser) -> Non
 def test_a_script_of_the_first_release_is_told_what_is_assumed(user: NewUser) -> None:
     assert "--since 2026-09-01 --how transfer" in user.run(*NADIA[:5], *NOTICE).stderr
     assert "--how" not in user.run("enrol", "p2", "Ada Byron", *NADIA[3:], *NOTICE).stderr
+
+
+def test_a_first_day_that_is_too_late_is_corrected_as_the_refusal_says(user: NewUser) -> None:
+    user.run(*NADIA, *NOTICE, "--since", "2026-10-01")
+    command = re.findall(r"pledger (correct \w+ date=)FIRST_DAY", user.say(*AWARD, code=4))[0]
+    user.run(*f"{command}2026-09-01".split(), "--yes")
+    user.run(*AWARD)
+    assert user.ask("pupils")["pupils"][0]["since"] == "2026-09-01"
+    assert "pledger correct" not in user.say(*AWARD[:-1], "date=2099-01-01", code=4)
 
 
 def test_a_namesake_is_enrolled_only_after_a_yes(user: NewUser, tmp_path: Path) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.clerks import Computer
-from tests.support.office_client import OfficeClient
-from tests.support.office_pages import ALENA, TIHON, open_class
+from tests.support.clerks import Clerk, Computer, live_records
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import ALENA, AWARD, TIHON, award, fill_in, new_record, open_class, open_pupil
 
 ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
@@ -119,3 +119,21 @@ def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
         text = office.press("Check it", **CHILD | {field: "1.12.26?"})
         assert "The program has failed" not in text and office.status < 500
         assert "Sign" not in office.buttons
+
+
+@pytest.mark.slow
+def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk: Clerk) -> None:
+    with unlocked_office(clerk.home) as office:
+        new_record(office, TIHON, "contest_award")
+        assert "correct the first day" in fill_in(office, AWARD | {"date": "2024-05-20"})
+        open_pupil(office, TIHON)
+        office.follow("Correct the first day")
+        fill_in(office, {"date": "2024-05-01"})
+        office.press("Sign")
+        assert "Recorded." in award(office, date="2024-05-20")
+        office.get("signed")
+        office.follow("roster.csv")
+        office.press("Correct all 3", **{"field-entry_type": "transfer"})
+        office.press("Sign")
+    assert {record.fields["entry_type"] for record in live_records(clerk, "enrolment")} == {"transfer"}
+    assert clerk.register().pupils["7a-02"].since == "2024-05-01"
