@@ -24,9 +24,15 @@ from pledger.errors import Usage
 from pledger.i18n import headings, say, translated
 from pledger.protocol.messages import Unreachable
 from pledger.spoken import spoken, value_text
-from pledger.workspace.model.pupil import LEVEL, Pupil
+from pledger.workspace.model.pupil import Pupil, level_of_class
 from pledger.workspace.pupils.enrolment import Enrolment, ShownNotice, record_enrolment
-from pledger.workspace.pupils.newcomers import CHILD_DOUBTS, EntryType, Newcomer, read_newcomers
+from pledger.workspace.pupils.newcomers import (
+    CHILD_DOUBTS,
+    EntryType,
+    Newcomer,
+    default_level,
+    read_newcomers,
+)
 from pledger.workspace.pupils.privacy_notice import ModelNotice, model_notice
 from pledger.workspace.recording.plan import make_plan, refuse_plan
 from pledger.workspace.sync.school_name import REGISTRATION, refresh_registration
@@ -45,7 +51,13 @@ MODEL = "model"
 )
 @click.argument("local_id", metavar="LOCAL_ID", required=False)
 @click.argument("name", required=False)
-@click.option("--class", "class_name", metavar="CLASS", help="The class, with the number of its year.")
+@click.option("--class", "class_name", metavar="CLASS", help="The name of the class, such as 10A or Oak.")
+@click.option(
+    "--year-of-study",
+    "level",
+    type=click.IntRange(min=0),
+    help="For a new class whose name is not like 10A; 0 for pre-school.",
+)
 @click.option("--since", type=ISO_DATE, help="The first day in this class. Nothing earlier can be recorded.")
 @click.option("--how", type=click.Choice(get_args(EntryType)), help="How the pupil came into this class.")
 @click.option(
@@ -72,6 +84,7 @@ def enrol_command(
     local_id: str | None,
     name: str | None,
     class_name: str | None,
+    level: int | None,
     since: datetime.date | None,
     how: EntryType | None,
     notice: str | None,
@@ -108,17 +121,24 @@ def enrol_command(
     known = session.register.pupils.get(local_id)
     is_new = known is None or bool(known.left)
     if is_new and output.is_attended():
+        level = _ask_level(session, class_name) if level is None else level
         since, how = since or _ask_first_day(), how or _ask_entry_type()
+    level_text = default_level(session.register, class_name) if level is None else str(level)
+    if is_new and not level_text:
+        raise Usage("«{name}» needs its year of study: add --year-of-study, 0 for pre-school", class_name)
     newcomer = Newcomer(
         local_id,
         name,
         class_name,
         since=since or min(_start_of_school_year(session.now().date()), shown.shown_on),
-        how=how or _usual_entry(class_name, known),
+        how=how or _usual_entry(level_text, known),
+        class_level=level,
         confirmed=confirmed,
     )
     assumed = [] if since else [f"--since {newcomer.since}"]
     assumed += [] if how else [f"--how {newcomer.how}"]
+    if level is None and not level_of_class(session.register.pupils.values(), class_name):
+        assumed.append(f"--year-of-study {level_text}")
     if is_new and assumed:  # 0.1.0 documented these defaults, so its scripts keep them for one release
         output.remark(
             say(
@@ -169,6 +189,14 @@ def _ask(question: str, choices: Mapping[str, str]) -> str:
     raise Usage("no answer: nothing was signed")
 
 
+def _ask_level(session: Session, class_name: str) -> int:
+    """Return the year of study of a class, and ask for it unless its pupils or its name state it."""
+    level = level_of_class(session.register.pupils.values(), class_name)
+    while not level.isdecimal():
+        level = _ask(say("Which year of study is {name}? (a number, 0 for pre-school)", class_name), {})
+    return int(level)
+
+
 def _ask_first_day() -> datetime.date:
     while True:
         typed = _ask(say("Since when has the pupil attended this class? (YYYY-MM-DD)"), {})
@@ -188,12 +216,11 @@ def _start_of_school_year(today: datetime.date) -> datetime.date:
     return datetime.date(int(school_year(today)[:4]), 9, 1)
 
 
-def _usual_entry(class_name: str, known: Pupil | None) -> EntryType:
+def _usual_entry(level: str, known: Pupil | None) -> EntryType:
     """Return how a single child usually comes into a class."""
     if known is not None and known.left:
         return "re_entry"
-    level = LEVEL.search(class_name)
-    return "new" if level and int(level[0]) <= 1 else "transfer"
+    return "new" if level in ("0", "1") else "transfer"
 
 
 def _model_notice(session: Session, *, offline: bool) -> ModelNotice:

@@ -27,7 +27,7 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
     """List the pupils in this computer's class register, or search for some. Needs no network."""
     everybody = session.register.pupils.values()
     found = search_pupils(everybody, " ".join(words)) if words else everybody
-    pupils = sorted(found, key=lambda pupil: (int(pupil.level or 0), pupil.class_name, pupil.name))
+    pupils = sorted(found, key=lambda pupil: (pupil.level_number, pupil.class_name, pupil.name))
     rows = [(pupil.local_id, pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
     nobody = say("Nobody is found.") if everybody else say("Nobody is enrolled yet: see pledger enrol --help")
     table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)
@@ -80,6 +80,7 @@ def _pupil_value(pupil: Pupil) -> dict[str, Any]:
         "local_id": pupil.local_id,
         "name": pupil.name,
         "class": pupil.class_name,
+        "class_level": pupil.level_number,
         "since": pupil.since or None,
         "left": pupil.left or None,
         "alias_of": pupil.alias_of or None,

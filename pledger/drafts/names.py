@@ -1,4 +1,4 @@
-"""Compares names of people, and finds the pupils that a text names.
+"""Compares names of people and of classes, and finds the pupils that a text names.
 
 Two lists can write the same name differently. The comparison ignores spaces, case, ё or е, the kind of
 hyphen, apostrophes, the Unicode form, and Latin or Russian letters that look the same. Either of the two
@@ -147,6 +147,8 @@ class KnownPupil:
     school: str = ""
     """The code of the school that keeps the pupil's portfolio."""
     has_left: bool = False
+    level: str = ""
+    """The year of study in the newest class."""
 
     @property
     def class_name(self) -> str:
@@ -165,6 +167,8 @@ class KnownPupil:
         if year and names:
             until_year = [name for known_year, name in self.classes if known_year <= year]
             names = {loose(until_year[-1] if until_year else _class_before(*self.classes[0], year))}
+        if wanted == self.level != "" and (not year or year >= self.classes[-1][0]):
+            return True
         if wanted.isdecimal():
             return wanted in {level[0] for name in names if (level := _LEVEL.match(name))}
         return wanted in names
@@ -179,8 +183,27 @@ def _class_before(year: str, class_name: str, earlier: str) -> str:
 @lru_cache(maxsize=8192)
 def loose(class_name: str) -> str:
     """Return the name of a class in the form that is used for comparison: 8б, 8-Б, 8 «Б» and 08Б are
-    equal."""
-    return look_of(re.sub(r"[\W_]+", "", class_name).casefold()).lstrip("0")
+    equal, but 1-1 and 11 are not."""
+    parts = re.split(r"(?<=\d)[\W_]+(?=\d)", class_name.casefold())
+    return look_of("-".join(re.sub(r"[\W_]+", "", part) for part in parts)).lstrip("0")
+
+
+_NUMBERED_CLASS = re.compile(
+    r'(?:класс )?0?(1[0-3]|[0-9])[ "«_-]*((?:[^\W\d_]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
+)
+"""A year of study with the letters of a class: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``. Other names are free."""
+
+
+def level_in(class_name: str) -> str:
+    """Return the year of study that a name such as ``7а`` states; "" for a free name such as ``SS1A``."""
+    parts = _NUMBERED_CLASS.fullmatch(class_name)
+    return parts[1] if parts else ""
+
+
+def usual_spelling(class_name: str) -> str:
+    """Return ``7Б`` for ``07-Б``. A free name stays as it is, and so does a word as in ``7 Oak``."""
+    parts = _NUMBERED_CLASS.fullmatch(class_name)
+    return parts[1] + parts[2] if parts and len(parts[2].rstrip("0123456789")) <= 2 else class_name
 
 
 @dataclass

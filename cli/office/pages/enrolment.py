@@ -29,14 +29,13 @@ from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Row
-from pledger.i18n import family_languages, say
+from pledger.i18n import family_languages, say, translated
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import SchoolClass
-from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.model.pupil import Pupil, class_fault, class_text, level_of_class
 from pledger.workspace.pupils.class_moves import (
     doubts_about,
     move_pupils,
-    next_class,
     plan_move,
 )
 from pledger.workspace.pupils.enrolment import (
@@ -46,12 +45,14 @@ from pledger.workspace.pupils.enrolment import (
     read_enrolment,
     record_enrolment,
 )
+from pledger.workspace.pupils.new_year import Step, step_up, usual_step
 from pledger.workspace.recording.plan import make_plan, record_plan
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
+_CHILD_FIELDS = ("name", "local_id", "class", "class_level", "date", "entry_type")
 
 
 @routes.form("add")
@@ -65,13 +66,17 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         return _new_pupil_form(
             office, request, fault=say("Choose the notice that the family was shown, and the day.")
         )
-    if not all(clean(request.text(name)) for name in ("class", "date", "entry_type")):
+    typed = {name: clean(request.text(name)) for name in _CHILD_FIELDS}
+    if not (typed["class"] and typed["date"] and typed["entry_type"]):
         return _new_pupil_form(
             office, request, fault=say("Give the class, the first day, and how the child came.")
         )
+    level = typed["class_level"] or level_of_class(office.view().register.pupils.values(), typed["class"])
+    if fault := class_fault(typed["class"], level):
+        return _new_pupil_form(office, request, fault=translated(fault))
     session = yield say("Asking the server")
-    typed = {name: clean(request.text(name)) for name in ("name", "local_id", "class", "date", "entry_type")}
-    row = Row(file="", number=0, cells={name: text for name, text in typed.items() if text}, cell="1")
+    cells = {name: text for name, text in typed.items() if text} | {"class_level": level}
+    row = Row(file="", number=0, cells=cells, cell="1")
     enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
     [child] = enrolment.children
     if child.is_open:
@@ -89,7 +94,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     if plan.problems:
         return refuse(shown, *map(problem_text, plan.problems))
     rows = [
-        (say("Class"), "", child.row.cells["class"]),
+        (say("Class"), "", class_text(child.row.cells["class"], level)),
         (say("First day in the class"), "", day(child.row.cells["date"])),
         (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
         (say("Number"), "", child.pupil.local_id),
@@ -137,6 +142,7 @@ def _new_pupil_form(
         classes=[*classes.values()],
         name=request.text("name"),
         class_name=request.text("class") or classes.get(request.text("in_class"), ""),
+        level=request.text("class_level"),
         date=request.text("date"),
         entry_type=request.text("entry_type"),
         has_patronymics="ru" in family_languages(view.record_schema),
@@ -178,7 +184,10 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if to_class not in ("", pupil.class_name):
         advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
-        return _propose_move(office, session, shown, [pupil], to_class, request.text("date"))
+        level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
+        return _propose_move(
+            office, session, shown, [pupil], Step(to_class, day=request.text("date"), typed_level=level)
+        )
     if needs_slip:
         return GoTo(f"{path_of(pupil)}/slip/renamed")
     return GoTo(path_of(pupil), Message(say("The name is changed.")))
@@ -191,30 +200,35 @@ def move_up(office: Office, request: PageRequest, school_class: SchoolClass) -> 
     pupils = [pupil for pupil in of_class(office.view().register, school_class) if pupil.is_here]
     ticked = set(" ".join(request.texts("chosen")).split())
     chosen = [pupil for pupil in pupils if in_address(pupil.pseudonym) in ticked]
-    to_class, day = request.text("to"), request.text("date")
+    to_class, level, day = (clean(request.text(field)) for field in ("to", "class_level", "date"))
+    step = Step(to_class, day=day, typed_level=level)
     if request.text("change") or not (chosen and to_class and day):
+        step = step if to_class else usual_step(map(step_up, pupils))
         return page(
             "move.html",
             class_name=name,
             class_page=class_page,
             pupils=[(pupil, in_address(pupil.pseudonym), not chosen or pupil in chosen) for pupil in pupils],
-            to=to_class or next_class(name),
+            to=step.class_name,
+            level=step.typed_level,
             date=day,
         )
     session = yield say("Asking the server")
-    typed = {"to": to_class, "date": day, "chosen": " ".join(request.texts("chosen"))}
+    typed = {"to": to_class, "class_level": level, "date": day, "chosen": " ".join(request.texts("chosen"))}
     shown = ProposalTexts(say("Move up"), back="classes", form=f"{class_page}/up", typed=typed)
-    return _propose_move(office, session, shown, chosen, to_class, day)
+    return _propose_move(office, session, shown, chosen, step)
 
 
 def _propose_move(
-    office: Office, session: Session, shown: ProposalTexts, chosen: Sequence[Pupil], to_class: str, day: str
+    office: Office, session: Session, shown: ProposalTexts, chosen: Sequence[Pupil], step: Step
 ) -> Page:
     """Return the page that proposes to move pupils to a class, or the reasons against the move."""
-    if not day:
+    if step.fault:
+        return refuse(shown, translated(step.fault))
+    if not step.day:
         return refuse(shown, say("Give the first day in the new class."))
     pupils = {pupil.local_id: session.register.pupils[pupil.local_id] for pupil in chosen}
-    move = move_pupils(session, [*pupils.values()], to_class, day)
+    move = move_pupils(session, [*pupils.values()], step.class_name, step.day, step.level)
     plan = plan_move(session, move)
     if plan.verdicts and plan.problems:
         wrong = [
@@ -222,12 +236,19 @@ def _propose_move(
             for draft, problem in plan.verdicts.findings()
             if problem in plan.problems
         ]
-        if day > office.today.isoformat():
+        if step.day > office.today.isoformat():
             early = say("That day has not come yet. Prepare the move under «The new school year».")
             return refuse(shown, early)
         if all(problem.code == "record.identity" for _, problem in wrong):
             return refuse(shown, say("They joined their present class on that day. Choose a later day."))
         return refuse(shown, *(f"{pupil.name}: {refusal_text(problem)}" for pupil, problem in wrong))
-    rows = [(pupil.name, pupil.class_name, move.classes[pupil.pseudonym]) for pupil in pupils.values()]
+    rows = [
+        (
+            pupil.name,
+            class_text(pupil.class_name, pupil.level),
+            class_text(move.classes[pupil.pseudonym], step.level),
+        )
+        for pupil in pupils.values()
+    ]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
     return propose(office, session, shown, plan.records, sign, rows, doubts_about(session, move))

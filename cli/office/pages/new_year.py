@@ -18,11 +18,12 @@ from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from ledger.sentence import Sentence
 from pledger.drafts.cells import clean
+from pledger.drafts.names import usual_spelling
 from pledger.drafts.rows import Draft, WriterContext
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.workspace.model.gradebook import SchoolClass
-from pledger.workspace.model.pupil import Pupil, some_of
+from pledger.workspace.model.pupil import Pupil, class_text, some_of
 from pledger.workspace.pupils.class_moves import Move, check_enrolments_unchanged, draft_move
 from pledger.workspace.pupils.enrolment import draft_leaving, read_enrolment, record_enrolment
 from pledger.workspace.pupils.new_year import (
@@ -32,6 +33,7 @@ from pledger.workspace.pupils.new_year import (
     check_draft,
     progress_of,
     read_draft,
+    step_into,
     usual_step,
     write_draft,
 )
@@ -68,17 +70,18 @@ def _with_steps(register: Register, draft: YearDraft) -> list[tuple[Pupil, Step]
 
 
 def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
-    by_class = dict[SchoolClass, list[tuple[Pupil, Step]]]()
+    """Return a row for each class. A mixed class has a row for each of its years of study."""
+    by_class = dict[tuple[SchoolClass, str], list[tuple[Pupil, Step]]]()
     for pupil, step in _with_steps(register, draft):
-        by_class.setdefault(class_of(pupil), []).append((pupil, step))
+        by_class.setdefault((class_of(pupil), pupil.level), []).append((pupil, step))
     return [
         ClassSteps(
-            name=school_class.name,
-            address=class_address(school_class),
+            name=class_text(school_class.name, level),
+            address=f"{class_address(school_class)}-{level}",
             step=usual,
             pupils=[(pupil, Step() if step == usual else step) for pupil, step in members],
         )
-        for school_class, members in by_class.items()
+        for (school_class, level), members in by_class.items()
         for usual in [usual_step(step for _, step in members)]
     ]
 
@@ -179,7 +182,9 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
     if own_day == shown.day and is_leaving != bool(shown.exit_type):
         own_day = ""  # a first day is no last day
-    return Step(exit_type=exit_type, day=own_day) if is_leaving else Step(class_name, day=own_day)
+    if is_leaving:
+        return Step(exit_type=exit_type, day=own_day)
+    return step_into(usual_spelling(class_name), clean(request.text(f"level-{address}")), own_day)
 
 
 @routes.post("year/check")
@@ -262,11 +267,11 @@ def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
 def _draft_step(writer: WriterContext, pupil: Pupil, step: Step, day: str) -> Draft:
     if step.exit_type:
         return draft_leaving(writer, pupil, {"exit_type": step.exit_type, "date": day})
-    return draft_move(writer, pupil, step.class_name, day)
+    return draft_move(writer, pupil, step.class_name, step.level, day)
 
 
 def _step_text(step: Step) -> str:
-    return step.class_name or word(step.exit_type, "exit_type")
+    return class_text(step.class_name, step.level) or word(step.exit_type, "exit_type")
 
 
 def _propose_newcomers(
@@ -303,7 +308,8 @@ def _propose_newcomers(
 
 
 def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
-    return f"{cells['class']}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
+    class_name = class_text(cells["class"], cells["class_level"])
+    return f"{class_name}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
 
 
 def _then_storing(

@@ -19,9 +19,10 @@ from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
-from pledger.drafts.cells import clean, look_of
-from pledger.drafts.names import is_called, own_words, plain_name
-from pledger.i18n import say_word
+from ledger.sentence import Sentence
+from pledger.drafts.cells import cell_fault, clean, look_of
+from pledger.drafts.names import is_called, level_in, own_words, plain_name
+from pledger.i18n import say, say_word
 
 
 def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
@@ -126,10 +127,38 @@ def stage_of(level: str) -> str:
     return STAGES[int(level)] if level.isdecimal() and int(level) < len(STAGES) else ""
 
 
+CLASS_CHARS_MAX = 40
+
+
+def class_fault(name: str, level: str) -> str:
+    """Return why no pupil can be put into a class with this name and year of study, or ""."""
+    if len(name) > CLASS_CHARS_MAX or not any(map(str.isalnum, name)):
+        return Sentence(
+            "the name of a class has 1 to {most} characters, with a letter or a digit", CLASS_CHARS_MAX
+        )
+    if not level.isdecimal():
+        return Sentence("«{name}» needs its year of study: a number, 0 for pre-school", name)
+    return cell_fault(name)
+
+
+def class_text(name: str, level: str) -> str:
+    """Return the name of a class for a proposal, with the year of study unless the name states it."""
+    return name if level in ("", level_in(name)) else say("{name} (year of study {level})", name, level)
+
+
+def level_of_class(pupils: Iterable[Pupil], name: str) -> str:
+    """Return the year of study that all pupils of a class have; for a new class, the year that its name
+    states. Return "" if a person has to say the year."""
+    levels = {pupil.level for pupil in pupils if pupil.is_here and pupil.class_name == name} or {
+        level_in(name)
+    }
+    return levels.pop() if len(levels) == 1 else ""
+
+
 TEXT_MAX = 120
 """Longest name in characters. Ids and class names are shorter."""
 LEVEL = re.compile(r"\d+")
-"""The level at the beginning of a class name, such as ``7`` in ``7а``."""
+"""A number in the name of a class, such as ``7`` in ``7а``."""
 _FORMER = re.compile(r" \(\d{4}-\d\d-\d\d\)")
 MovementFact: TypeAlias = Literal[
     "school", "class", "stage", "level", "since", "left", "alias_of", "slip", "slip_year"
@@ -191,6 +220,11 @@ class Pupil:
     def level(self) -> str:
         """The class level in the newest enrolment."""
         return self._fact("level")
+
+    @property
+    def level_number(self) -> int:
+        """The class level as a number; 0 without an enrolment."""
+        return int(self.level or 0)
 
     @property
     def school(self) -> str:
@@ -267,8 +301,10 @@ class Pupil:
         return not self.left and not self.alias_of
 
     def class_at(self, level: str) -> str:
-        """Return the name of the pupil's class at another level: ``7а`` becomes ``8а``."""
-        return LEVEL.sub(level, self.class_name, count=1) if LEVEL.match(self.class_name) else level
+        """Return the name of the pupil's class at another level: ``7а`` becomes ``8а``, a free name stays."""
+        if self.level and level_in(self.class_name) == self.level:
+            return LEVEL.sub(level, self.class_name, count=1)
+        return self.class_name or level
 
     def _is_level(self, movement: Movement) -> bool:
         """Return whether an enrolment has the pupil's present level."""

@@ -8,18 +8,30 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ledger.schema.record_types import school_year
+from pledger.drafts.names import level_in, usual_spelling
 from pledger.drafts.rows import Draft, WriterContext, make_records
-from pledger.errors import CellProblem, ListRefused, Usage
+from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
-from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
+from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, class_fault, some_of, stage_of
 from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, make_plan, send_first
 from pledger.workspace.recording.submit import typed_draft
 from pledger.workspace.sync.session import Session
 
 
-def next_class(name: str) -> str:
-    """Return the name of a class a year later: ``7а`` becomes ``8а``."""
-    return LEVEL.sub(lambda found: str(int(found[0]) + 1), name, count=1)
+def next_class(pupil: Pupil) -> str:
+    """Propose the name of a pupil's class a year later: ``Year 7 Oak`` becomes ``Year 8 Oak``.
+
+    Return "" unless the name has the pupil's year of study: only a person knows what follows ``SS1A``.
+    """
+    number = LEVEL.search(pupil.class_name)
+    if number is None or int(number[0]) != pupil.level_number:
+        return ""
+    return LEVEL.sub(str(pupil.level_number + 1), pupil.class_name, count=1)
+
+
+def level_to_type(class_name: str, level: str) -> str:
+    """Return the year of study that a form needs beside a name; "" if the name states this year."""
+    return "" if level == level_in(class_name) else level
 
 
 @dataclass(slots=True, kw_only=True)
@@ -99,26 +111,28 @@ def doubts_about(session: Session, move: Move) -> list[str]:
     ]
 
 
-def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date: str) -> Move:
-    """Draft the enrolment records that move pupils to a class; raise `Usage` if the class name has no level.
+def move_pupils(
+    session: Session, leaving: Sequence[Pupil], to_class: str, date: str, level: str = ""
+) -> Move:
+    """Draft the enrolment records that move pupils to a class; raise as `draft_move`.
 
     ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
     """
-    if not (level := LEVEL.match(to_class)):
-        raise Usage('{name} must begin with the class level, such as 8 or "8а"', repr(to_class))
-    move, writer = Move(), session.writer()
+    move, writer, to_class = Move(), session.writer(), usual_spelling(to_class)
+    is_level_alone = to_class.isdecimal() and level in ("", to_class)
     for pupil in leaving:
-        move.drafts.append(draft_move(writer, pupil, to_class, date))
-        move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
+        move.drafts.append(draft_move(writer, pupil, to_class, level or level_in(to_class), date))
+        keeps_letter = is_level_alone and level_in(pupil.class_name) == pupil.level
+        move.classes[pupil.pseudonym] = pupil.class_at(to_class) if keeps_letter else to_class
     return move
 
 
-def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, day: str) -> Draft:
-    """Draft a pupil's enrolment in a class whose name has a level. Raises `ListRefused` if invalid."""
-    level = LEVEL.search(class_name)
-    assert level is not None
-    entry_type = "next_year" if int(level[0]) > int(pupil.level or 0) else "other"
-    return _draft_enrolment(writer, pupil, {"class_level": level[0], "entry_type": entry_type, "date": day})
+def draft_move(writer: WriterContext, pupil: Pupil, class_name: str, level: str, day: str) -> Draft:
+    """Draft a pupil's enrolment in a class at a year of study. Raises `ListRefused` if a value is invalid."""
+    if fault := class_fault(class_name, level):
+        raise ListRefused([CellProblem(file=say("Move up"), text=fault)])
+    entry_type = "next_year" if int(level) > pupil.level_number else "other"
+    return _draft_enrolment(writer, pupil, {"class_level": level, "entry_type": entry_type, "date": day})
 
 
 def _draft_enrolment(writer: WriterContext, pupil: Pupil, cells: Mapping[str, str]) -> Draft:

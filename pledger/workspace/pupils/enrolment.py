@@ -22,11 +22,11 @@ from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
 from ledger.sentence import Sentence
-from pledger.drafts.names import is_named, loose
+from pledger.drafts.names import is_named, level_in, loose, usual_spelling
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
-from pledger.workspace.model.pupil import LEVEL, Namesakes, Pupil, stage_of
+from pledger.workspace.model.pupil import CLASS_CHARS_MAX, LEVEL, Namesakes, Pupil, class_fault, stage_of
 from pledger.workspace.recording.plan import ListPlan, record_plan
 from pledger.workspace.recording.submit import SubmitResult, typed_draft
 from pledger.workspace.store.outbox import OutboxEntry
@@ -34,10 +34,6 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
-_CLASS = re.compile(
-    r'(?:класс )?0?(1[0-2]|[0-9])[ "«_-]*((?:[а-яёa-z]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
-)
-"""Forms of a class name: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -189,11 +185,9 @@ def _drafts(
 
 def class_in_row(cells: Mapping[str, str]) -> tuple[str, str]:
     """Return the usual spelling of the class in a row of a class list, and its level or ""."""
-    name_parts = _CLASS.fullmatch(cells["class"])
-    level = LEVEL.search(cells.get("class_level", "") or cells["class"])
-    number = level[0].lstrip("0") or "0" if level else ""
-    name = name_parts[1] + name_parts[2] if name_parts else cells["class"]
-    return name if LEVEL.search(name) else number + name, number
+    name = usual_spelling(cells.get("class", ""))
+    level = LEVEL.search(cells.get("class_level", "") or level_in(name))
+    return name, level[0].lstrip("0") or "0" if level else ""
 
 
 class _ChildFinder:
@@ -244,12 +238,13 @@ class _ChildFinder:
         """Return the row with level and stage of the class."""
         cells = row.cells
         class_name, number = class_in_row(cells)
+        faults = {"class": fault} if (fault := class_fault(class_name, number)) else {}
         follows = {
             "class": class_name,
             "class_level": number,
             "stage": cells.get("stage", "") or stage_of(number),
         }
-        return row._replace(cells={**cells, **follows})
+        return row._replace(cells={**cells, **follows}, faults={**faults, **row.faults})
 
     def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
         called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
@@ -342,7 +337,8 @@ class _ChildFinder:
     def _next_id(self, class_name: str) -> str:
         """Return the next free local id in a class, for lists without local ids."""
         number = self._last_numbers.get(class_name, 1)
-        while self._similar.fault(local_id := f"{class_name}-{number:03}"):
+        stem = re.sub(r"^\W+", "", class_name)[:CLASS_CHARS_MAX]  # every id with # in front would be a fault
+        while self._similar.fault(local_id := f"{stem}-{number:03}"):
             number += 1
         self._last_numbers[class_name] = number
         return local_id

@@ -15,17 +15,16 @@ from typing import NamedTuple
 
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
-from pledger.drafts.names import is_named, loose
+from pledger.drafts.names import is_named, level_in, loose
 from pledger.drafts.rows import LOCAL_ID, Row
 from pledger.errors import Usage
-from pledger.workspace.model.pupil import LEVEL, Pupil
-from pledger.workspace.pupils.class_moves import next_class
+from pledger.workspace.model.pupil import Pupil, class_fault
+from pledger.workspace.pupils.class_moves import level_to_type, next_class
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.register import Register
 
 PREPARED_FROM_MONTH = 6
 """From June on, "the new school year" is the year that begins in September."""
-CLASS_CHARS_MAX = 20
 _FINAL_LEVELS = (4, 6, 9, 11, 12, 13)
 """Levels after which schools end. A school that has begun with its seventh classes has no leavers."""
 
@@ -37,6 +36,32 @@ class Step(NamedTuple):
     exit_type: str = ""
     day: str = ""
     """The pupil's own first or last day (ISO); empty for the day of the whole school."""
+    typed_level: str = ""
+    """The year of study, unless the name of the class states it."""
+
+    @property
+    def level(self) -> str:
+        """The year of study in the new class; "" for a leaver, and while a person still has to say it."""
+        return self.typed_level or level_in(self.class_name)
+
+    @property
+    def fault(self) -> str:
+        """Why the step cannot be signed, or ""."""
+        if self.exit_type:
+            return ""
+        if not self.class_name:
+            return Sentence("each class needs its next class, or else has to leave: fill in the empty rows")
+        return class_fault(self.class_name, self.level)
+
+
+def step_into(class_name: str, level: str, day: str = "") -> Step:
+    """Return the step into a class at a year of study. Without a name the step is left to a person."""
+    return Step(class_name, day=day, typed_level=level_to_type(class_name, level) if class_name else "")
+
+
+def step_up(pupil: Pupil) -> Step:
+    """Propose the step of a pupil who moves up by one year."""
+    return step_into(next_class(pupil), str(pupil.level_number + 1))
 
 
 class ExpectedChild(NamedTuple):
@@ -47,12 +72,14 @@ class ExpectedChild(NamedTuple):
     local_id: str
     entry_type: str
     day: str
+    level: str = ""
 
     def row(self, number: int, first_day: str, entry_type: str) -> Row:
         """Return the child as a row of a class list. A person's answers stand for what the list lacked."""
         cells = {
             "name": self.name,
             "class": self.class_name,
+            "class_level": self.level,
             "date": self.day or first_day,
             "entry_type": self.entry_type or entry_type,
         }
@@ -95,8 +122,8 @@ class YearDraft:
 
     def is_repeating(self, pupil: Pupil) -> bool:
         """Return whether a pupil's step leads to the level of the old year again."""
-        class_name = self.steps.get(pupil.pseudonym, Step()).class_name
-        is_same = bool(class_name) and level_of(class_name) == level_of(pupil.class_name)
+        level = self.steps.get(pupil.pseudonym, Step()).level
+        is_same = level == pupil.level and pupil.level_number > 0  # pre-school lasts several years
         return is_same and not (self.has_begun(pupil) or self.is_admitted_for(pupil))
 
     def has_begun(self, pupil: Pupil) -> bool:
@@ -124,19 +151,6 @@ class YearDraft:
 _DRAFT = SealedValue("new_year", YearDraft)
 
 
-def level_of(class_name: str) -> int:
-    """Return the level in the name of a class; 0 if the name has no number."""
-    level = LEVEL.search(class_name)
-    return int(level[0]) if level else 0
-
-
-def class_fault(name: str) -> str:
-    """Return why a text cannot be the name of a class; "" if it can."""
-    if LEVEL.search(name) and len(name) <= CLASS_CHARS_MAX and name.isprintable():
-        return ""
-    return Sentence("«{name}» is no name of a class: write it with its year, such as 8A", name)
-
-
 def read_draft(store: SealedStore, register: Register, record_schema: RecordSchema, today: date) -> YearDraft:
     """Return the draft of the school year that is next or has just begun, with a step for each open pupil."""
     year = today.year - (today.month < PREPARED_FROM_MONTH)
@@ -157,23 +171,23 @@ def brought_up_to_date(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
     """Return the draft with exactly the steps and newcomers that the class register still lacks."""
     here = [pupil for pupil in pupils if pupil.is_here]
     steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
-    by_class = dict[str, list[Step]]()
+    by_class = dict[tuple[str, str], list[Step]]()
     for pupil in here:
         if pupil.pseudonym in steps and not (draft.has_begun(pupil) or draft.is_admitted_for(pupil)):
-            by_class.setdefault(pupil.class_name, []).append(steps[pupil.pseudonym])
+            by_class.setdefault((pupil.class_name, pupil.level), []).append(steps[pupil.pseudonym])
     of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
-    top = max((level_of(pupil.class_name) for pupil in of_old_year), default=0)
+    top = max((pupil.level_number for pupil in of_old_year), default=0)
     for pupil in here:
         if pupil.pseudonym in steps or draft.has_begun(pupil):
             continue
         if draft.is_admitted_for(pupil):
-            steps[pupil.pseudonym] = Step(pupil.class_name)
-        elif pupil.class_name in by_class:
-            steps[pupil.pseudonym] = usual_step(by_class[pupil.class_name])
-        elif level_of(pupil.class_name) == top and top in _FINAL_LEVELS:
+            steps[pupil.pseudonym] = step_into(pupil.class_name, pupil.level)
+        elif (pupil.class_name, pupil.level) in by_class:
+            steps[pupil.pseudonym] = usual_step(by_class[pupil.class_name, pupil.level])
+        elif pupil.level_number == top and top in _FINAL_LEVELS:
             steps[pupil.pseudonym] = Step(exit_type="completed")
         else:
-            steps[pupil.pseudonym] = Step(next_class(pupil.class_name))
+            steps[pupil.pseudonym] = step_up(pupil)
     overtaken = [pupil.pseudonym for pupil in here if _is_overtaken(draft, pupil, steps.get(pupil.pseudonym))]
     return replace(
         draft,
@@ -265,7 +279,7 @@ def check_draft(draft: YearDraft) -> None:
     if draft.last_day >= draft.first_day:
         faults.append(Sentence("the last day of the leavers must be before the first day of the new year"))
     for step in set(draft.steps.values()):
-        faults.append("" if step.exit_type else class_fault(step.class_name))
+        faults.append(step.fault)
         faults.append(step.day and draft.day_fault(step.day, is_last=bool(step.exit_type)))
     if fault := next(filter(None, faults), ""):
         raise Usage(fault)

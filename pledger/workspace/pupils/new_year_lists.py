@@ -13,9 +13,9 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, loose, words_of
 from pledger.drafts.rows import LOCAL_ID, Row
 from pledger.errors import CellProblem, ListRefused
-from pledger.workspace.model.pupil import Namesakes, Pupil, some_of
+from pledger.workspace.model.pupil import Namesakes, Pupil, class_fault, some_of
 from pledger.workspace.pupils.enrolment import class_in_row
-from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, class_fault, level_of
+from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, step_into
 from pledger.workspace.store.register import Register
 
 
@@ -72,14 +72,14 @@ def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -
     here = [pupil for pupil in register.pupils.values() if pupil.is_here]
     listed, newcomers, early = dict[bytes, Step](), list[ExpectedChild](), 0
     for row, pupil in zip(rows, _RowMatcher(draft, here, rows).pupils(), strict=True):
-        class_name, day = _class_of(row), row.cells.get("date", "")
+        (class_name, level), day = class_in_row(row.cells), row.cells.get("date", "")
         early += _is_early(draft, day)
         day = "" if _is_early(draft, day) or day == draft.first_day else day
         if pupil:
-            listed[pupil.pseudonym] = Step(class_name, day=day)
+            listed[pupil.pseudonym] = step_into(class_name, level, day)
         else:
             local_id, entry_type = row.cells.get(LOCAL_ID, ""), row.cells.get("entry_type", "")
-            newcomers.append(ExpectedChild(row.cells["name"], class_name, local_id, entry_type, day))
+            newcomers.append(ExpectedChild(row.cells["name"], class_name, local_id, entry_type, day, level))
     classes = {loose(_class_of(row)) for row in rows}
     steps = {**draft.steps, **listed}
     is_whole_school = 2 * len(listed) > len(here)
@@ -133,6 +133,10 @@ def _class_of(row: Row) -> str:
     return class_in_row(row.cells)[0]
 
 
+def _level_of(row: Row) -> int:
+    return int(class_in_row(row.cells)[1] or 0)
+
+
 def _is_early(draft: YearDraft, day: str) -> bool:
     """Return whether a day is before the new year, as the day is on which a pupil first came to the
     school."""
@@ -165,7 +169,7 @@ class _RowMatcher:
                 continue
             found[place] = next((pupil for pupil in pupils if pupil.pseudonym not in self._levels), None)
             if pupil := found[place]:
-                self._levels[pupil.pseudonym] = level_of(_class_of(row))
+                self._levels[pupil.pseudonym] = _level_of(row)
         if problems:
             raise ListRefused(problems)
         return [found[place] for place in range(len(self._rows))]
@@ -174,39 +178,48 @@ class _RowMatcher:
     def _look_of(row: Row) -> tuple[tuple[str, ...], str]:
         return words_of(row.cells.get("name", "")), loose(_class_of(row))
 
-    def _next_class(self, pupil: Pupil) -> str:
-        return self._draft.steps.get(pupil.pseudonym, Step(pupil.class_name)).class_name
+    def _next_step(self, pupil: Pupil) -> Step:
+        return self._draft.steps.get(pupil.pseudonym, step_into(pupil.class_name, pupil.level))
+
+    def _next_levels(self, pupil: Pupil) -> set[int]:
+        """Return the level in a pupil's step; for a step that is still open, the levels that may follow."""
+        step = self._next_step(pupil)
+        if step.level or step.exit_type:
+            return {int(step.level)} if step.level else set()
+        return {pupil.level_number, pupil.level_number + 1}
 
     def _called(self, row: Row) -> list[Pupil]:
         """Return the pupils with a row's name whom no row names by number, and who can reach the row's class.
 
         Nobody goes back, or skips two levels. With another number, only the planned level shows the pupil.
         """
-        name, level = row.cells.get("name", ""), level_of(_class_of(row))
+        name, level = row.cells.get("name", ""), _level_of(row)
         return [
             pupil
             for pupil in self._namesakes.called(name)
             if is_named(pupil.name, name) and pupil.local_id not in self._numbers
-            if 0 <= level - level_of(pupil.class_name) <= 2
-            if LOCAL_ID not in row.cells or level == level_of(self._next_class(pupil))
+            if 0 <= level - pupil.level_number <= 2
+            if LOCAL_ID not in row.cells or level in self._next_levels(pupil)
         ]
 
     def _planned(self, row: Row) -> list[Pupil]:
         class_name = loose(_class_of(row))
-        return [pupil for pupil in self._called(row) if loose(self._next_class(pupil)) == class_name]
+        return [
+            pupil for pupil in self._called(row) if loose(self._next_step(pupil).class_name) == class_name
+        ]
 
     def _meant(self, row: Row) -> list[Pupil]:
         """Return the candidate pupils for a row, except pupils who are listed at another level."""
         if pupil := self._by_number.get(row.cells.get(LOCAL_ID, "")):
             return [pupil]
-        level, called = level_of(_class_of(row)), self._called(row)
+        level, called = _level_of(row), self._called(row)
         free = [pupil for pupil in called if pupil.pseudonym not in self._levels]
         return self._planned(row) or free or [one for one in called if self._levels[one.pseudonym] == level]
 
     def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
         """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
         name, local_id, day = (row.cells.get(field, "") for field in ("name", LOCAL_ID, "date"))
-        if fault := class_fault(_class_of(row)):
+        if fault := class_fault(*class_in_row(row.cells)):
             return fault
         if day and not _is_early(self._draft, day) and (fault := self._draft.day_fault(day, is_last=False)):
             return fault

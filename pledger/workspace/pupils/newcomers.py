@@ -7,9 +7,11 @@ list would tidy a value or ask a person, a newcomer has a problem.
 from __future__ import annotations
 
 import datetime
+import re
 import unicodedata
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from typing import Literal, TypeAlias
 
 from ledger.sentence import Sentence
@@ -17,15 +19,16 @@ from pledger.drafts.cells import cell_fault, clean
 from pledger.drafts.facts import NO_TEXT, SOURCE
 from pledger.drafts.rows import LOCAL_ID, Row
 from pledger.errors import CellProblem
+from pledger.workspace.model.pupil import level_of_class
 from pledger.workspace.pupils.enrolment import ChildState, Enrolment, ListedChild, ShownNotice, read_enrolment
+from pledger.workspace.store.register import Register
 from pledger.workspace.sync.session import Session
 
 _ATTRIBUTES = {
     LOCAL_ID: "pupil",
     "name": "name",
     "class": "class_name",
-    "class_level": "class_name",
-    "stage": "class_name",
+    "stage": "class_level",
     "date": "since",
     "entry_type": "how",
 }
@@ -55,10 +58,13 @@ class Newcomer:
     """The school's own id of the pupil. It stays in the workspace, like the name and the class."""
     name: str = field(repr=False)
     class_name: str
-    """The class with the number of its year, such as ``10A``. Only this number is recorded."""
+    """The name of the class, such as ``10A`` or ``Sunflowers``. Only its year of study is recorded."""
     since: datetime.date = field(kw_only=True)
     """The first day in this class."""
     how: EntryType = field(kw_only=True)
+    class_level: int | None = field(default=None, kw_only=True)
+    """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new
+    class it is the number that begins a word of the name, as in ``10A`` and ``Year 7 Oak``."""
     confirmed: Collection[str] = field(default=(), kw_only=True)
     """Codes of the doubts that a person has answered with "it is right", such as ``pupil.namesake``."""
 
@@ -72,8 +78,9 @@ def read_newcomers(
     where the name of a file would be.
     """
     given, problems = list[tuple[Newcomer, Row]](), list[CellProblem]()
+    usual_level = cache(partial(default_level, session.register))
     for number, newcomer in enumerate(newcomers, start=1):
-        values = _values_of(newcomer)
+        values = _values_of(newcomer, usual_level)
         row = Row(number, {name: str(value) for name, value in values.items()}, file=source, cell=str(number))
         faults = [row.problem(name, fault) for name, value in values.items() if (fault := _fault_of(value))]
         problems += faults
@@ -88,16 +95,26 @@ def read_newcomers(
     return replace(enrolment, problems=list(named))
 
 
-def _values_of(newcomer: Newcomer) -> dict[str, object]:
+def default_level(register: Register, class_name: str) -> str:
+    """Return the year of study of a newcomer without `Newcomer.class_level`; "" if it has to be given."""
+    pupils = register.pupils.values()
+    if any(pupil.is_here and pupil.class_name == class_name for pupil in pupils):
+        return level_of_class(pupils, class_name)
+    number = re.search(r"\b0?([0-9]+)", class_name)
+    return number[1] if number else ""
+
+
+def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[str, object]:
     """Return the values of a child by the cells of a class list."""
-    since = newcomer.since
+    since, level = newcomer.since, newcomer.class_level
+    level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
     return {
         LOCAL_ID: newcomer.pupil,
         "name": newcomer.name,
         "class": newcomer.class_name,
         "date": since.isoformat() if isinstance(since, datetime.date) else since,
         "entry_type": newcomer.how,
-    }
+    } | ({"class_level": level_text} if level_text else {})
 
 
 def _fault_of(value: object) -> str:

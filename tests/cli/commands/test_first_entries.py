@@ -113,7 +113,22 @@ def test_a_first_day_that_is_too_late_is_corrected_as_the_refusal_says(user: New
     user.run(*f"{command}2026-09-01".split(), "--yes")
     user.run(*AWARD)
     assert user.ask("pupils")["pupils"][0]["since"] == "2026-09-01"
-    assert "pledger correct" not in user.say(*AWARD[:-1], "date=2099-01-01", code=4)
+    assert command not in user.say(*AWARD[:-1], "date=2099-01-01", code=4)
+
+
+def test_the_year_of_a_class_with_a_free_name_is_asked_once(user: NewUser) -> None:
+    options = ("--class", "SS1A", *ENTRY, *NOTICE)
+    assert "--year-of-study" in user.say(*NADIA[:3], *options, code=2)
+    user.run(*NADIA[:3], *options, answers=["ten", "10"])
+    user.run("enrol", "p2", "Ada Byron", *options)
+    user.run("enrol", "p3", "Mia Birch", *options, "--class", "Nursery", "--year-of-study", "0")
+    assert (
+        "--year-of-study 7" in user.run("enrol", "p4", "Sam Cole", *options, "--class", "Year 7 Oak").stderr
+    )
+    classes = [(pupil["class"], pupil["class_level"]) for pupil in user.ask("pupils")["pupils"]]
+    assert classes == [("Nursery", 0), ("Year 7 Oak", 7), ("SS1A", 10), ("SS1A", 10)]
+    assert user.ask("portfolio", "--class", "year 7 oak", "-o", "oak.csv")["records"] == 1
+    assert '"Year 7 Oak"' in Path("oak.csv").read_text("utf-8")
 
 
 def test_a_namesake_is_enrolled_only_after_a_yes(user: NewUser, tmp_path: Path) -> None:

@@ -124,6 +124,11 @@ def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
 @pytest.mark.slow
 def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
+        office.get("signed")
+        office.follow(next(link for link in office.page.links if "roster.csv" in link))
+        office.press("Correct all 3", **{"field-date": "2024-08-26"})
+        office.press("Sign")
+        assert {record.fields["date"] for record in live_records(clerk, "enrolment")} == {"2024-08-26"}
         new_record(office, TIHON, "contest_award")
         assert "correct the first day" in fill_in(office, AWARD | {"date": "2024-05-20"})
         open_pupil(office, TIHON)
@@ -131,9 +136,49 @@ def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk
         fill_in(office, {"date": "2024-05-01"})
         office.press("Sign")
         assert "Recorded." in award(office, date="2024-05-20")
-        office.get("signed")
-        office.follow("roster.csv")
-        office.press("Correct all 3", **{"field-entry_type": "transfer"})
-        office.press("Sign")
-    assert {record.fields["entry_type"] for record in live_records(clerk, "enrolment")} == {"transfer"}
     assert clerk.register().pupils["7a-02"].since == "2024-05-01"
+
+
+@pytest.mark.parametrize(
+    ("name", "level"), [("Солнышко", 0), ("SS1A", 10), ("Year 7 Oak", 7), ("#1 Bees", 2)]
+)
+def test_a_free_name_stays_as_typed_and_only_its_year_is_signed(
+    computer: Computer, office: OfficeClient, name: str, level: int
+) -> None:
+    office.get("add")
+    office.press("Check it", **CHILD | {"class": name})
+    assert office.status == 422, "no digit in the name is taken for the year"
+    office.press("Check it", class_level=str(level))
+    office.press("Sign")
+    office.get("add")
+    office.press("Check it", **CHILD | {"name": "Ёлкина Маша", "class": name})
+    office.press("Sign")
+    entry = computer.entries()[-1]
+    assert [record.fields["class_level"] for record in entry.records if record.kind == "enrolment"] == [level]
+    assert not any(name.encode() in record.owner_part + record.shown_part for record in entry.records)
+    assert f"Class {name}" in open_class(office, name) and ZLATA in office.text
+    assert f"Class {name}" in office.follow("Report cards of all")
+    office.get("classes")
+    order = [link for link in office.page.links if link in (name, "7а")]
+    assert order == ([name, "7а"] if level < 7 else ["7а", name])
+
+
+def test_a_free_name_survives_a_correction_and_moves_up_as_typed(
+    computer: Computer, office: OfficeClient
+) -> None:
+    office.get("add")
+    office.press("Check it", **CHILD | {"class": "Солнышко", "class_level": "0"})
+    office.press("Sign")
+    office.follow("Correct the first day")
+    fill_in(office, {"date": "2026-09-01"})
+    office.press("Sign")
+    open_class(office, "Солнышко")
+    office.follow("Move up Солнышко")
+    assert {("to", ""), ("class_level", ""), ("date", "")} <= {*office.page.forms[-1].fields}
+    office.press("Check it", to="Звёздочка", date="2026-12-01")
+    assert "Sign" not in office.buttons
+    office.press("Change something")
+    office.press("Check it", class_level="0")
+    office.press("Sign")
+    [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
+    assert (pupil.class_name, pupil.level) == ("Звёздочка", "0")

@@ -146,8 +146,25 @@ def test_a_wrong_class_is_named_and_the_typed_values_stay(
     open_year(office, monkeypatch, "2025-06-10")
     office.fill("7а: next class", "Oak")
     office.fill("7б: next class", "8в")
-    assert "«Oak» is no name of a class" in office.press("Save the draft")
+    assert "«Oak» needs its year of study" in office.press("Save the draft")
     assert office.page.labels["7б: next class"].value == "8в"
+
+
+def test_a_class_with_a_free_name_moves_as_a_person_says(
+    clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clerk.enrol(
+        roster="local_id;name;class;class_level;entry_type;date\ns1;Ёлкина Маша;SS1A;10;new;2024-09-01\n"
+    )
+    open_year(office, monkeypatch, "2025-09-01")
+    assert "fill in the empty rows" in office.press("Save the draft")
+    office.fill("SS1A (year of study 10): next class", "SS2A")
+    office.fill("SS1A (year of study 10): year of study", "11")
+    office.press("Save the draft")
+    assert "SS2A (year of study 11)" in office.press("move")
+    office.press("Sign")
+    pupil = clerk.register().pupils["s1"]
+    assert (pupil.class_name, pupil.level, pupil.stage) == ("SS2A", "11", "secondary")
 
 
 def test_a_class_that_is_moved_too_early_gets_one_sentence(office: OfficeClient) -> None:

@@ -17,7 +17,6 @@ from pledger.workspace.model.gradebook import (
     Gradebook,
     NoMark,
     SchoolClass,
-    by_level,
     given_mark,
 )
 from pledger.workspace.model.pupil import Movement, Pupil
@@ -35,7 +34,7 @@ def pupil(name: str, *later: dict[str, str], is_declined: bool = False) -> Pupil
 
 def in_class(name: str, class_name: str, since: str = "2026-09-01", *later: dict[str, str]) -> Pupil:
     """Return a pupil who came into another class, or on another day."""
-    first = {"school": "school-1", "class": class_name, "since": since}
+    first = {"school": "school-1", "class": class_name, "level": class_name[:-1], "since": since}
     movements = tuple(Movement(record=bytes(32), facts=facts) for facts in (first, *later))
     return Pupil(local_id=name, pseudonym=portfolio_of(name), name=name, movements=movements)
 
@@ -210,7 +209,6 @@ def test_subjects_stand_as_the_lists_of_most_classes_have_them() -> None:
     book = Gradebook(pupils=pupils, marks=given(known), year=YEAR)
     assert book.subjects == ["russian", "algebra"]
     assert [school_class.name for school_class in book.classes] == ["7а", "8а", "10а"]
-    assert sorted(book.classes, key=by_level) == book.classes
 
 
 def test_the_newest_note_on_a_mark_counts_and_is_kept_encrypted(tmp_path: Path) -> None:

@@ -58,7 +58,7 @@ def test_one_class_of_a_year_moves_alone(offline_clerk: Clerk) -> None:
 
 
 def test_a_class_without_a_year_is_refused(offline_clerk: Clerk) -> None:
-    with pytest.raises(Usage, match="must begin with the class level"):
+    with pytest.raises(ListRefused):
         move_up(offline_clerk, "7", "x", "2025-09-01", offline=True)
     assert len(offline_clerk.entries()) == 1
 

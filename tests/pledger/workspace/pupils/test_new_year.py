@@ -18,10 +18,10 @@ from pledger.workspace.store.register import Register
 EMPTY = YearDraft(year=2027, last_day="2027-07-20", first_day="2027-09-01")
 
 
-def enrolled(pupil: Pupil, class_name: str, since: str) -> Pupil:
+def enrolled(pupil: Pupil, class_name: str, since: str, level: str = "") -> Pupil:
     """Return the pupil with a further enrolment."""
     record = sha256(pupil.pseudonym + since.encode()).digest()
-    facts: dict[MovementFact, str] = {"class": class_name, "level": class_name[:-1], "since": since}
+    facts: dict[MovementFact, str] = {"class": class_name, "level": level or class_name[:-1], "since": since}
     return replace(pupil, movements=(*pupil.movements, Movement(record=record, facts=facts)))
 
 
@@ -64,6 +64,30 @@ def test_classes_move_up_and_the_last_year_leaves() -> None:
     }
 
 
+@pytest.mark.parametrize(
+    ("class_name", "level", "step"),
+    [
+        ("Year 7 Oak", "7", Step("Year 8 Oak", typed_level="8")),
+        ("SS1A", "10", Step()),
+        ("1A", "7", Step()),
+        ("Солнышко", "0", Step()),
+        ("Группа № 5", "0", Step()),
+    ],
+)
+def test_a_next_class_is_proposed_only_if_the_name_has_the_year(
+    class_name: str, level: str, step: Step
+) -> None:
+    member = enrolled(ADA, class_name, "2026-09-02", level)
+    assert brought_up_to_date(EMPTY, [member, LEAVER]).steps[ADA.pseudonym] == step
+
+
+def test_a_list_moves_a_pupil_between_classes_with_free_names() -> None:
+    pupils = [enrolled(ADA, "SS1A", "2026-09-02", "10")]
+    rows = rows_of("name class class_level local_id", ["Byron Ada;SS2A;11;N7"])
+    draft = with_class_list(brought_up_to_date(EMPTY, pupils), register_of(pupils), rows).draft
+    assert (draft.steps, draft.newcomers) == ({ADA.pseudonym: Step("SS2A", typed_level="11")}, ())
+
+
 def test_the_next_year_does_not_leave_after_the_last_has_left() -> None:
     draft = brought_up_to_date(EMPTY, [LEAVER, left(pupil("Thistle Dev", "12A"))])
     assert draft.steps == {LEAVER.pseudonym: Step("12A")}
@@ -89,7 +113,7 @@ def test_a_newcomer_who_was_added_by_hand_is_not_expected_any_more() -> None:
     june = listed([ADA], "Goosefeather Gus;7A;N1", "Byron Ada;7A;N2", "Wren Ida;7A").draft
     added = [pupil("Goosefeather Gus", "7A", "2027-08-20", "7A-001"), pupil("Wren Ida", "7A", "2027-08-20")]
     assert brought_up_to_date(june, [ADA, *added]).newcomers == (
-        ExpectedChild("Byron Ada", "7A", "N2", "", ""),
+        ExpectedChild("Byron Ada", "7A", "N2", "", "", "7"),
     )
 
 
@@ -132,6 +156,7 @@ def test_namesakes_of_one_class_move_up_together() -> None:
         (f"Wren Ida;8A;{ADA.local_id}",),
         ("Byron Ada;8A;;2028-09-01",),
         (";7A;N1",),
+        ("Wren Ida;SS1A",),
     ],
 )
 def test_a_list_that_contradicts_itself_or_the_register_is_refused(lines: tuple[str, ...]) -> None:
