@@ -61,6 +61,12 @@ MODEL = "model"
 @click.option("--since", type=ISO_DATE, help="The first day in this class. Nothing earlier can be recorded.")
 @click.option("--how", type=click.Choice(get_args(EntryType)), help="How the pupil came into this class.")
 @click.option(
+    "--second-number",
+    metavar="NUMBER",
+    default="",
+    help="A further number, such as the state's, by which files can name the pupil.",
+)
+@click.option(
     "--notice",
     type=ADDRESS,
     metavar="FILE|model",
@@ -87,6 +93,7 @@ def enrol_command(
     level: int | None,
     since: datetime.date | None,
     how: EntryType | None,
+    second_number: str,
     notice: str | None,
     shown_on: datetime.date | None,
     print_notice: bool,
@@ -97,7 +104,7 @@ def enrol_command(
 
     The family must get a notice first. In a terminal the command asks for what is missing, shows what it will
     sign, and asks whether they have got the notice. A script names --since, --how, --notice and --shown-on.
-    Name, class and local id stay on this computer. For a whole class use pledger import.
+    Name, class and numbers stay on this computer. For a whole class use pledger import.
 
     A local id belongs to one child for ever. A pupil who has left and comes back gets a new portfolio, and
     the family needs a new slip.
@@ -133,6 +140,7 @@ def enrol_command(
         since=since or min(_start_of_school_year(session.now().date()), shown.shown_on),
         how=how or _usual_entry(level_text, known),
         class_level=level,
+        second_number=clean(second_number),
         confirmed=confirmed,
     )
     assumed = [] if since else [f"--since {newcomer.since}"]
@@ -171,7 +179,11 @@ def _sign(
         output.show_answer(answer_of(refuse_plan(plan)), enrolled=0)
         return
     if not enrolment.chosen:
-        output.show({"enrolled": 0}, say("{name} is enrolled already.", enrolment.children[0].pupil.name))
+        record_enrolment(session, enrolment, plan, offline=offline)
+        lines = [say("{name} is enrolled already.", enrolment.children[0].pupil.name)]
+        output.show(
+            {"enrolled": 0}, *lines, *([say("The second number is saved.")] if enrolment.numbered else [])
+        )
         return
     table = _signed_values(enrolment, notice, notice_file)
     if is_asked and not output.ask_yes(say("Has the family been given this notice?"), table):
@@ -256,5 +268,5 @@ def _signed_values(enrolment: Enrolment, notice: ShownNotice, notice_file: Path)
         (spoken("title", "notice"), str(notice_file)),
         (spoken("label", "shown_on"), notice.shown_on.isoformat()),
     ]
-    title = f"{child.pupil.local_id}: {child.pupil.name}, {child.row.cells['class']}"
+    title = f"{' · '.join(child.pupil.numbers)}: {child.pupil.name}, {child.row.cells['class']}"
     return Table(columns=headings(["field", "value"]), rows=rows, title=title)

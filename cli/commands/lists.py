@@ -28,7 +28,7 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
     everybody = session.register.pupils.values()
     found = search_pupils(everybody, " ".join(words)) if words else everybody
     pupils = sorted(found, key=lambda pupil: (pupil.level_number, pupil.class_name, pupil.name))
-    rows = [(pupil.local_id, pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
+    rows = [(" · ".join(pupil.numbers), pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
     nobody = say("Nobody is found.") if everybody else say("Nobody is enrolled yet: see pledger enrol --help")
     table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)
     output.show({"pupils": list(map(_pupil_value, pupils))}, table if rows else nobody)
@@ -78,6 +78,7 @@ def _state_text(pupil: Pupil) -> str:
 def _pupil_value(pupil: Pupil) -> dict[str, Any]:
     return {
         "local_id": pupil.local_id,
+        "second_number": pupil.second_number or None,
         "name": pupil.name,
         "class": pupil.class_name,
         "class_level": pupil.level_number,

@@ -212,12 +212,12 @@ class PupilFinder:
 
     pupils: Sequence[KnownPupil]
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """Second local id to first local id, for children who were enrolled twice."""
+    """To a pupil's local id: the second number, and the second local id if the child was enrolled twice."""
     _found: dict[str, tuple[KnownPupil, ...]] = field(default_factory=dict, repr=False)
 
     @cached_property
     def by_id(self) -> Mapping[str, KnownPupil]:
-        """Local id to pupil, with second local ids."""
+        """Local id to pupil, with the `aliases`."""
         pupils_by_id = {pupil.local_id: pupil for pupil in self.pupils}
         return pupils_by_id | {
             second_id: pupils_by_id[first_id]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
 from cli.office.pages.privacy_notice import model_of
@@ -28,11 +29,18 @@ from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
-from pledger.drafts.rows import Row
+from pledger.drafts.rows import SECOND_NUMBER, Row
 from pledger.i18n import family_languages, say, translated
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import SchoolClass
-from pledger.workspace.model.pupil import Pupil, class_fault, class_text, level_of_class
+from pledger.workspace.model.pupil import (
+    Pupil,
+    by_number,
+    class_fault,
+    class_text,
+    level_of_class,
+    second_number_fault,
+)
 from pledger.workspace.pupils.class_moves import (
     doubts_about,
     move_pupils,
@@ -52,7 +60,7 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 routes = Routes()
-_CHILD_FIELDS = ("name", "local_id", "class", "class_level", "date", "entry_type")
+_CHILD_FIELDS = ("name", "local_id", SECOND_NUMBER, "class", "class_level", "date", "entry_type")
 
 
 @routes.form("add")
@@ -97,7 +105,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         (say("Class"), "", class_text(child.row.cells["class"], level)),
         (say("First day in the class"), "", day(child.row.cells["date"])),
         (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
-        (say("Number"), "", child.pupil.local_id),
+        (say("Number"), "", " · ".join(child.pupil.numbers)),
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
     return propose(office, session, shown, plan.records, sign, rows)
@@ -139,6 +147,7 @@ def _new_pupil_form(
     return page(
         "add.html",
         local_id=request.text("local_id"),
+        second_number=request.text(SECOND_NUMBER),
         classes=[*classes.values()],
         name=request.text("name"),
         class_name=request.text("class") or classes.get(request.text("in_class"), ""),
@@ -170,17 +179,20 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 
 @routes.form("pupils/{pupil}/name", pupil_in)
 def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Give a pupil another name or class. No record contains a name, so a new name needs no signature."""
+    """Give a pupil another name, second number or class. Only a new class needs a signature."""
     name, to_class = clean(request.text("name")), request.text("to")
     if not name:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
-        title = say("Another class or name")
+        title = say("Another class, name or number")
         return pupil_page("name.html", pupil, title=title, classes=classes)
     session = yield say("Asking the server")
     current = session.register.pupils[pupil.local_id]
     needs_slip = name != current.name and bool(current.slip)
-    if name != current.name:
-        session.rename(current, name)
+    number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else current.second_number
+    if fault := second_number_fault(by_number(session.register.pupils.values()), current, number):
+        return refuse(shown_of(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
+    if (changed := replace(current.with_second_number(number), name=name)) != current:
+        session.rename(changed)
     if to_class not in ("", pupil.class_name):
         advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
@@ -190,7 +202,9 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         )
     if needs_slip:
         return GoTo(f"{path_of(pupil)}/slip/renamed")
-    return GoTo(path_of(pupil), Message(say("The name is changed.")))
+    return GoTo(
+        path_of(pupil), Message(say("The name is changed.") if name != current.name else say("Saved."))
+    )
 
 
 @routes.form("class/{class}/up", class_in)

@@ -1,9 +1,9 @@
 """Defines a line of the class register: a pupil, and the records that say where the pupil belongs.
 
-Only local id, pseudonym and name are stored directly. School, class, level, leaving and second pseudonyms are
-computed from the live enrolments, transfers and aliases (`Movement`), in the order of their days. A
-correction changes a movement, a withdrawal removes a movement, and the rest stays valid. So no earlier state
-has to be stored. The node says which families want no optional records.
+Only the numbers, pseudonym and name are stored directly. School, class, level, leaving and second
+pseudonyms are computed from the live enrolments, transfers and aliases (`Movement`), in the order of their
+days. A correction changes a movement, a withdrawal removes a movement, and the rest stays valid. So no
+earlier state has to be stored. The node says which families want no optional records.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ from ledger.records.record import PSEUDONYM_BYTES
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault, clean, look_of
 from pledger.drafts.names import is_called, level_in, own_words, plain_name
+from pledger.drafts.rows import SimilarIds
 from pledger.i18n import say, say_word
 
 
 def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
-    """Return the pupils with the typed local id or class, or with all typed words in their names.
+    """Return the pupils with the typed number or class, or with all typed words in their names.
 
     Accents make no difference, because few keyboards have them.
     """
@@ -37,7 +38,7 @@ def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
         for pupil in pupils
         if words
         and (
-            wanted in (plain_name(pupil.local_id), plain_name(pupil.class_name))
+            wanted in map(plain_name, (*pupil.numbers, pupil.class_name))
             or all(word in _without_accents(plain_name(pupil.name)) for word in words)
         )
     ]
@@ -50,6 +51,36 @@ _WITH_STROKE = str.maketrans("łøđħ\N{LATIN SMALL LETTER DOTLESS I}", "lodhi"
 def _without_accents(text: str) -> str:
     letters = unicodedata.normalize("NFD", text).translate(_WITH_STROKE)
     return "".join(letter for letter in letters if not unicodedata.combining(letter))
+
+
+def by_number(pupils: Iterable[Pupil]) -> dict[str, Pupil]:
+    """Return the pupils by local id and by second number.
+
+    Two colleagues may have given one second number to two pupils. Such a number finds nobody.
+    """
+    by_id = {pupil.local_id: pupil for pupil in pupils}
+    numbered = [
+        pupil for pupil in by_id.values() if pupil.second_number and not (pupil.is_former or pupil.alias_of)
+    ]
+    counts = Counter(pupil.second_number for pupil in numbered)
+    return {pupil.second_number: pupil for pupil in numbered if counts[pupil.second_number] == 1} | by_id
+
+
+def second_number_fault(known: Mapping[str, Pupil], pupil: Pupil, number: str) -> str:
+    """Return why a pupil cannot get a second number, or "". ``known`` is the result of `by_number`.
+
+    A file may have either number in one column, so no number of either kind may name two pupils.
+    """
+    owner = known.get(number, pupil)
+    if owner.local_id != pupil.local_id:
+        return Sentence(
+            "{local_id} is {name} in the class register: another child needs another number",
+            number,
+            owner.name,
+        )
+    if len(number) > TEXT_MAX:
+        return Sentence("more than {count} characters in one cell: shorten it", TEXT_MAX)
+    return cell_fault(number) or SimilarIds(()).fault(number)
 
 
 def enrolled_by_two(pupils: Mapping[str, Pupil]) -> list[tuple[Pupil, Pupil]]:
@@ -198,13 +229,36 @@ class Pupil:
     movements: tuple[Movement, ...] = ()
     is_declined: bool = False
     """Whether the family wants only records that a law requires."""
+    second_number: str = ""
+    """A further number, such as the state's. Files can name the pupil by it, and no record has it."""
+    number_version: int = 0
+    """How often the second number was set. Between colleagues the higher version wins, so a line that comes
+    back from 0.1.0, which drops both fields, removes nothing."""
 
     def __post_init__(self) -> None:
         """Raise `Malformed` for an invalid local id, name or pseudonym."""
         _check_text("local_id", self.local_id)
         _check_text("name", self.name)
+        if self.second_number:
+            _check_text("second_number", self.second_number)
         if len(self.pseudonym) != PSEUDONYM_BYTES:
             raise Malformed("a pseudonym has {count} bytes", PSEUDONYM_BYTES)
+
+    @property
+    def numbers(self) -> tuple[str, ...]:
+        """The local id, and the second number if there is one."""
+        return (self.local_id, self.second_number) if self.second_number else (self.local_id,)
+
+    def with_second_number(self, number: str) -> Pupil:
+        """Return a copy of the pupil with another second number; "" removes the number."""
+        if number == self.second_number:
+            return self
+        return replace(self, second_number=number, number_version=self.number_version + 1)
+
+    def with_newer_number(self, other: Pupil) -> Pupil:
+        """Return a copy of the pupil with the newer second number of two lines. All computers agree."""
+        version, number = max((line.number_version, line.second_number) for line in (self, other))
+        return replace(self, second_number=number, number_version=version)
 
     @property
     def class_name(self) -> str:

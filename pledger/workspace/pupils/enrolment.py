@@ -23,10 +23,19 @@ from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, level_in, loose, usual_spelling
-from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, WriterContext, draft_row
+from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
-from pledger.workspace.model.pupil import CLASS_CHARS_MAX, LEVEL, Namesakes, Pupil, class_fault, stage_of
+from pledger.workspace.model.pupil import (
+    CLASS_CHARS_MAX,
+    LEVEL,
+    Namesakes,
+    Pupil,
+    by_number,
+    class_fault,
+    second_number_fault,
+    stage_of,
+)
 from pledger.workspace.recording.plan import ListPlan, record_plan
 from pledger.workspace.recording.submit import SubmitResult, typed_draft
 from pledger.workspace.store.outbox import OutboxEntry
@@ -72,6 +81,8 @@ class ListedChild:
     """Whether the child will be enrolled."""
     is_open: bool = False
     """Whether a person still has to decide if the child will be enrolled."""
+    is_numbered: bool = False
+    """Whether the child is enrolled already, and gets a second number from the list."""
 
     @property
     def has_tick(self) -> bool:
@@ -108,6 +119,11 @@ class Enrolment:
         )
 
     @property
+    def numbered(self) -> list[Pupil]:
+        """The enrolled pupils who get a second number. `record_enrolment` stores it, even with no record."""
+        return [child.pupil for child in self.children if child.is_numbered]
+
+    @property
     def here(self) -> int:
         """Number of listed children who are in the class register already and stay unchanged."""
         return sum(child.state == "here" and not child.is_chosen for child in self.children)
@@ -133,7 +149,7 @@ def read_enrolment(
     ]
     refused_pupils = [change.pupil for stored in refused for change in stored.changes]
     finder = _ChildFinder(session, refused_pupils, said, again=again)
-    children = [finder.find(row) for row in rows]
+    children = finder.with_second_numbers([finder.find(row) for row in rows])
     drafts, problems = _drafts(session, children, notice)
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
 
@@ -146,6 +162,8 @@ def record_enrolment(
     Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now.
     """
     result = record_plan(session, plan, named=enrolment.named, offline=offline)
+    if enrolment.numbered and not result.is_refused:
+        session.rename(*enrolment.numbered)
     enrolled = set() if result.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
@@ -204,7 +222,8 @@ class _ChildFinder:
         """Index the class register. ``before`` are pupils of refused enrolments; ``said`` has choices."""
         register = session.register
         self._unit, self._said, self._again = session.workspace.settings.unit, said, again
-        self._pupils = register.pupils
+        self._by_number = by_number(register.pupils.values())
+        self._found_by_name = set[str]()
         pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
         self._before = {
             pupil.local_id: pupil
@@ -220,11 +239,14 @@ class _ChildFinder:
         """Compare a class list's row with the register: the child is known, back again, new, or an error."""
         row = self._with_class(row)
         name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
-        known = self._pupils.get(local_id) if local_id else self._find_in_class(name, row.cells["class"])
+        number = local_id or row.cells.get(SECOND_NUMBER, "")
+        known = self._by_number.get(number)
+        if known is None and not local_id:
+            known = self._find_in_class(name, row.cells["class"], has_number=bool(number))
         if known is not None and not is_named(known.name, name):
             text = say(
                 "{local_id} is {name} in the class register: another child needs another number",
-                local_id,
+                number,
                 known.name,
             )
             return ListedChild(row=row, state="wrong", pupil=known, text=text)
@@ -246,12 +268,39 @@ class _ChildFinder:
         }
         return row._replace(cells={**cells, **follows}, faults={**faults, **row.faults})
 
-    def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
-        called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
-        classmates = (
-            pupil for pupil in called if loose(pupil.class_name) == loose(class_name) and not pupil.alias_of
-        )
-        return next((pupil for pupil in classmates if pupil.is_enrolled), None)
+    def _find_in_class(self, name: str, class_name: str, *, has_number: bool) -> Pupil | None:
+        """Find a pupil by name. A row with an unknown second number means no pupil who has one."""
+        for pupil in self._namesakes.called(name):
+            is_classmate = pupil.is_enrolled and loose(pupil.class_name) == loose(class_name)
+            is_other = pupil.alias_of or (has_number and pupil.second_number)
+            if is_classmate and is_named(pupil.name, name) and not is_other:
+                self._found_by_name.add(pupil.local_id)
+                return pupil
+        return None
+
+    def with_second_numbers(self, children: Sequence[ListedChild]) -> list[ListedChild]:
+        """Give the children their second numbers. This needs all rows, because any may be a namesake's."""
+        self._by_number |= {child.pupil.local_id: child.pupil for child in children if child.state != "wrong"}
+        return [self._with_second_number(child) for child in children]
+
+    def _with_second_number(self, child: ListedChild) -> ListedChild:
+        pupil, number = child.pupil, child.row.cells.get(SECOND_NUMBER, "")
+        if child.state == "wrong" or number in ("", *pupil.numbers):
+            return child
+        fault = second_number_fault(self._by_number, pupil, number)
+        if pupil.second_number and not fault:
+            fault = say(
+                "has the second number {number}: change it on the pupil's page first", pupil.second_number
+            )
+        if fault:
+            return ListedChild(row=child.row, state="wrong", pupil=pupil, text=fault)
+        has_namesake = any(other.class_name in ("", pupil.class_name) for other in self._namesakes.of(pupil))
+        if child.state == "here" and pupil.local_id in self._found_by_name and has_namesake:
+            return replace(
+                child, text=say("has a namesake in the class: type the second number on the pupil's page")
+            )
+        self._by_number[number] = pupil
+        return replace(child, pupil=pupil.with_second_number(number), is_numbered=child.state == "here")
 
     def _already_enrolled(self, row: Row, known: Pupil) -> ListedChild:
         """Build the list entry for a child who is already in the class register.
@@ -275,7 +324,7 @@ class _ChildFinder:
             local_id=known.local_id,
             pseudonym=self._pseudonym_for(known.local_id, known.name),
             name=known.name,
-        )
+        ).with_second_number(known.second_number)
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
         last_day = known.left.partition(",")[0]
         if "" < row.cells.get("date", "") < last_day:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, level_in, loose
-from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import Usage
 from pledger.workspace.model.pupil import Pupil, class_fault
 from pledger.workspace.pupils.class_moves import level_to_type, next_class
@@ -73,6 +73,7 @@ class ExpectedChild(NamedTuple):
     entry_type: str
     day: str
     level: str = ""
+    second_number: str = ""
 
     def row(self, number: int, first_day: str, entry_type: str) -> Row:
         """Return the child as a row of a class list. A person's answers stand for what the list lacked."""
@@ -80,6 +81,7 @@ class ExpectedChild(NamedTuple):
             "name": self.name,
             "class": self.class_name,
             "class_level": self.level,
+            SECOND_NUMBER: self.second_number,
             "date": self.day or first_day,
             "entry_type": self.entry_type or entry_type,
         }

@@ -6,14 +6,14 @@ A list is taken whole or not at all. Remarks name everything that the list leave
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, loose, words_of
-from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import CellProblem, ListRefused
-from pledger.workspace.model.pupil import Namesakes, Pupil, class_fault, some_of
+from pledger.workspace.model.pupil import Namesakes, Pupil, by_number, class_fault, some_of
 from pledger.workspace.pupils.enrolment import class_in_row
 from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, step_into
 from pledger.workspace.store.register import Register
@@ -79,7 +79,8 @@ def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -
             listed[pupil.pseudonym] = step_into(class_name, level, day)
         else:
             local_id, entry_type = row.cells.get(LOCAL_ID, ""), row.cells.get("entry_type", "")
-            newcomers.append(ExpectedChild(row.cells["name"], class_name, local_id, entry_type, day, level))
+            name, number = row.cells["name"], row.cells.get(SECOND_NUMBER, "")
+            newcomers.append(ExpectedChild(name, class_name, local_id, entry_type, day, level, number))
     classes = {loose(_class_of(row)) for row in rows}
     steps = {**draft.steps, **listed}
     is_whole_school = 2 * len(listed) > len(here)
@@ -148,9 +149,9 @@ class _RowMatcher:
 
     def __init__(self, draft: YearDraft, pupils: Sequence[Pupil], rows: Sequence[Row]) -> None:
         self._draft, self._rows = draft, rows
-        self._by_number: Mapping[str, Pupil] = {pupil.local_id: pupil for pupil in pupils}
+        self._by_number = by_number(pupils)
         self._namesakes = Namesakes(pupils)
-        self._numbers = Counter(row.cells.get(LOCAL_ID, "") for row in rows)
+        self._numbers = Counter(map(self._number_of, rows))
         self._alike = Counter(map(self._look_of, rows))
         self._levels = dict[bytes, int]()
         """The pupils whom a row has got by name, with the level in that row."""
@@ -173,6 +174,12 @@ class _RowMatcher:
         if problems:
             raise ListRefused(problems)
         return [found[place] for place in range(len(self._rows))]
+
+    def _number_of(self, row: Row) -> str:
+        """Return the local id of the pupil whom a row's numbers name; else the row's own number, or ""."""
+        numbers = [row.cells[name] for name in (LOCAL_ID, SECOND_NUMBER) if name in row.cells]
+        known = [self._by_number[number].local_id for number in numbers if number in self._by_number]
+        return next(iter(known or numbers), "")
 
     @staticmethod
     def _look_of(row: Row) -> tuple[tuple[str, ...], str]:
@@ -198,6 +205,7 @@ class _RowMatcher:
             pupil
             for pupil in self._namesakes.called(name)
             if is_named(pupil.name, name) and pupil.local_id not in self._numbers
+            if not (pupil.second_number and SECOND_NUMBER in row.cells)
             if 0 <= level - pupil.level_number <= 2
             if LOCAL_ID not in row.cells or level in self._next_levels(pupil)
         ]
@@ -210,7 +218,7 @@ class _RowMatcher:
 
     def _meant(self, row: Row) -> list[Pupil]:
         """Return the candidate pupils for a row, except pupils who are listed at another level."""
-        if pupil := self._by_number.get(row.cells.get(LOCAL_ID, "")):
+        if pupil := self._by_number.get(self._number_of(row)):
             return [pupil]
         level, called = _level_of(row), self._called(row)
         free = [pupil for pupil in called if pupil.pseudonym not in self._levels]
@@ -218,7 +226,7 @@ class _RowMatcher:
 
     def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
         """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
-        name, local_id, day = (row.cells.get(field, "") for field in ("name", LOCAL_ID, "date"))
+        name, local_id, day = row.cells.get("name", ""), self._number_of(row), row.cells.get("date", "")
         if fault := class_fault(*class_in_row(row.cells)):
             return fault
         if day and not _is_early(self._draft, day) and (fault := self._draft.day_fault(day, is_last=False)):

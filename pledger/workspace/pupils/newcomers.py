@@ -17,7 +17,7 @@ from typing import Literal, TypeAlias
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault, clean
 from pledger.drafts.facts import NO_TEXT, SOURCE
-from pledger.drafts.rows import LOCAL_ID, Row
+from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import CellProblem
 from pledger.workspace.model.pupil import level_of_class
 from pledger.workspace.pupils.enrolment import ChildState, Enrolment, ListedChild, ShownNotice, read_enrolment
@@ -65,6 +65,9 @@ class Newcomer:
     class_level: int | None = field(default=None, kw_only=True)
     """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new
     class it is the number that begins a word of the name, as in ``10A`` and ``Year 7 Oak``."""
+    second_number: str = field(default="", kw_only=True, repr=False)
+    """A further number, such as the state's, by which files can name the pupil. It stays in the workspace. A
+    pupil who is enrolled already gets it too."""
     confirmed: Collection[str] = field(default=(), kw_only=True)
     """Codes of the doubts that a person has answered with "it is right", such as ``pupil.namesake``."""
 
@@ -108,13 +111,14 @@ def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[st
     """Return the values of a child by the cells of a class list."""
     since, level = newcomer.since, newcomer.class_level
     level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
+    optional = {"class_level": level_text, SECOND_NUMBER: newcomer.second_number}
     return {
         LOCAL_ID: newcomer.pupil,
         "name": newcomer.name,
         "class": newcomer.class_name,
         "date": since.isoformat() if isinstance(since, datetime.date) else since,
         "entry_type": newcomer.how,
-    } | ({"class_level": level_text} if level_text else {})
+    } | {name: value for name, value in optional.items() if value != ""}
 
 
 def _fault_of(value: object) -> str:

@@ -22,7 +22,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections import Counter
-from collections.abc import Callable, Collection, Container, Iterable, Sequence, Set
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain, repeat
@@ -137,11 +137,10 @@ class OutboxEntry:
             gone=(*self.gone, *lost),
         )
 
-    def with_renamed_pupil(self, pupil: Pupil) -> OutboxEntry:
-        """Return the entry with the pupil's new name in its pending changes to the class register."""
+    def with_renamed_pupils(self, pupils: Mapping[bytes, Pupil]) -> OutboxEntry:
+        """Return the entry with new lines, by pseudonym, in its pending changes to the class register."""
         changes = (
-            replace(change, pupil=pupil) if change.pupil.pseudonym == pupil.pseudonym else change
-            for change in self.changes
+            replace(change, pupil=pupils.get(change.pupil.pseudonym, change.pupil)) for change in self.changes
         )
         return replace(self, changes=tuple(changes))
 

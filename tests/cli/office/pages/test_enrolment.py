@@ -94,11 +94,11 @@ def test_a_change_of_class_is_signed_on_the_given_day_and_is_no_move_up(
     office.get("add")
     office.press("Check it", **CHILD | {"class": "7б"})
     office.press("Sign")
-    office.follow("Another class or name")
+    office.follow("Another class, name or number")
     office.press("Change", to="7а")
     assert "Sign" not in office.buttons
     office.follow("Back")
-    office.follow("Another class or name")
+    office.follow("Another class, name or number")
     office.press("Change", to="7а", date="2026-12-07")
     office.press("Sign")
     [record] = computer.entries()[-1].records

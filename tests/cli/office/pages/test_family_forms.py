@@ -99,7 +99,7 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
 def test_after_a_change_of_name_the_office_offers_a_new_slip(clerk: Clerk) -> None:
     [old] = slips_of(clerk, "7a-01")
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Another class or name")
+        open_alena(office, "Another class, name or number")
         assert "slip has the old name" in office.press("Change", name="Былинина Алёна")
         assert "Былинина Алёна" in office.press("End the old slip and make a new one")
         assert office.html.count("<img") == 1

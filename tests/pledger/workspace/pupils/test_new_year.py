@@ -143,6 +143,14 @@ def test_a_name_that_fits_two_pupils_moves_neither() -> None:
     assert listed([ADA, twin], f"Byron Ada;8C;{twin.local_id}").draft.steps[twin.pseudonym] == Step("8C")
 
 
+def test_a_second_number_says_which_namesake_moves() -> None:
+    pupils = [ADA, pupil("Byron Ada", "7B").with_second_number("004103")]
+    for columns in ("name class local_id", "name class second_number"):
+        rows = rows_of(columns, ["Byron Ada;8C;004103"])
+        draft = with_class_list(brought_up_to_date(EMPTY, pupils), register_of(pupils), rows).draft
+        assert draft.steps == {ADA.pseudonym: Step("8A"), pupils[1].pseudonym: Step("8C")}
+
+
 def test_namesakes_of_one_class_move_up_together() -> None:
     draft = listed([ADA, pupil("Byron Ada", "7A", number="2")], "Byron Ada;8A", "Byron Ada;8A").draft
     assert (draft.unlisted, draft.newcomers) == ((), ())
