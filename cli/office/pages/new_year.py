@@ -151,7 +151,7 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
             address = f"{shown.address}-{in_address(pupil.pseudonym)}"
             if f"to-{address}" in request.fields:
                 own = _typed_step(request, address, step)
-                has_own_way = own.class_name or own.exit_type
+                has_own_way = own.class_name or own.typed_level or own.exit_type
                 steps[pupil.pseudonym] = own if has_own_way else usual._replace(day=own.day or usual.day)
     unlisted, answer = _unlisted(register.pupils.values(), draft), request.text("unlisted")
     if answer not in ("", STAY):

@@ -55,13 +55,14 @@ class Step(NamedTuple):
 
 
 def step_into(class_name: str, level: str, day: str = "") -> Step:
-    """Return the step into a class at a year of study. Without a name the step is left to a person."""
-    return Step(class_name, day=day, typed_level=level_to_type(class_name, level) if class_name else "")
+    """Return the step into a class at a year of study."""
+    return Step(class_name, day=day, typed_level=level_to_type(class_name, level))
 
 
 def step_up(pupil: Pupil) -> Step:
-    """Propose the step of a pupil who moves up by one year."""
-    return step_into(next_class(pupil), str(pupil.level_number + 1))
+    """Propose the step of a pupil who moves up by one year. An empty step is left to a person."""
+    class_name = next_class(pupil)
+    return step_into(class_name, str(pupil.level_number + 1)) if class_name else Step()
 
 
 class ExpectedChild(NamedTuple):
