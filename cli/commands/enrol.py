@@ -124,36 +124,8 @@ def enrol_command(
             "--notice FILE or --notice model (pledger enrol --print-notice prints that text)"
         )
     shown, notice_file = _notice(session, notice, shown_on or session.now().date(), offline=offline)
-    local_id, name, class_name = clean(local_id), clean(name), clean(class_name)
-    known = session.register.pupils.get(local_id)
-    is_new = known is None or bool(known.left)
-    if is_new and output.is_attended():
-        level = _ask_level(session, class_name) if level is None else level
-        since, how = since or _ask_first_day(), how or _ask_entry_type()
-    level_text = default_level(session.register, class_name) if level is None else str(level)
-    if is_new and not level_text:
-        raise Usage("«{name}» needs its year of study: add --year-of-study, 0 for pre-school", class_name)
-    newcomer = Newcomer(
-        local_id,
-        name,
-        class_name,
-        since=since or min(_start_of_school_year(session.now().date()), shown.shown_on),
-        how=how or _usual_entry(level_text, known),
-        class_level=level,
-        second_number=clean(second_number),
-        confirmed=confirmed,
-    )
-    assumed = [] if since else [f"--since {newcomer.since}"]
-    assumed += [] if how else [f"--how {newcomer.how}"]
-    if level is None and not level_of_class(session.register.pupils.values(), class_name):
-        assumed.append(f"--year-of-study {level_text}")
-    if is_new and assumed:  # 0.1.0 documented these defaults, so its scripts keep them for one release
-        output.remark(
-            say(
-                "warning: assuming {options}. Give the true values: the next release requires them",
-                " ".join(assumed),
-            )
-        )
+    newcomer = _newcomer(session, (clean(local_id), clean(name), clean(class_name)), level, since, how, shown)
+    newcomer = replace(newcomer, second_number=clean(second_number), confirmed=confirmed)
     enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
     if answered := confirmed_by_person(enrolment.problems, CHILD_DOUBTS):
         newcomer = replace(newcomer, confirmed=(*confirmed, *answered))
@@ -162,6 +134,43 @@ def enrol_command(
 
 
 COMMANDS = [enrol_command]
+
+
+def _newcomer(
+    session: Session,
+    names: tuple[str, str, str],
+    level: int | None,
+    since: datetime.date | None,
+    how: EntryType | None,
+    notice: ShownNotice,
+) -> Newcomer:
+    """Return the child with a local id, name and class. Ask a person for the values that are missing.
+
+    0.1.0 documented defaults for them. So its scripts keep these for one release, and get a warning.
+    """
+    local_id, _, class_name = names
+    known = session.register.pupils.get(local_id)
+    is_new = known is None or bool(known.left)
+    if is_new and output.is_attended():
+        level = _ask_level(session, class_name) if level is None else level
+        since, how = since or _ask_first_day(), how or _ask_entry_type()
+    level_text = default_level(session.register, class_name) if level is None else str(level)
+    if is_new and not level_text:
+        raise Usage("«{name}» needs its year of study: add --year-of-study, 0 for pre-school", class_name)
+    usual_day = min(_start_of_school_year(session.now().date()), notice.shown_on)
+    child = Newcomer(
+        *names, since=since or usual_day, how=how or _usual_entry(level_text, known), class_level=level
+    )
+    assumed = [] if since else [f"--since {child.since}"]
+    assumed += [] if how else [f"--how {child.how}"]
+    if level is None and not level_of_class(session.register.pupils.values(), class_name):
+        assumed.append(f"--year-of-study {level_text}")
+    if is_new and assumed:
+        options = " ".join(assumed)
+        output.remark(
+            say("warning: assuming {options}. Give the true values: the next release requires them", options)
+        )
+    return child
 
 
 def _sign(

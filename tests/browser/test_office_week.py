@@ -70,6 +70,8 @@ def test_the_errands_of_a_week(
     press(say("Add a pupil"))
     window.fill("name", NEW)
     window.fill("class", "7а")
+    window.fill("date", "11112026")
+    window.choose("entry_type", "transfer")
     press(say("Check it"))
     assert NEW in press(say("Sign"))
 

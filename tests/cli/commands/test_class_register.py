@@ -146,7 +146,9 @@ def test_a_namesake_in_a_list_without_ids_never_gets_a_former_pupil_s_pseudonym(
     path = clerk.file("class.csv", "ФИО;Класс\nНебывалов Тихон;7а\n")
     [name] = asked(clerk, "import", path, *NOTICE)
     before = set(clerk.register().pseudonyms().values())
-    assert clerk.ask("import", path, *NOTICE, "--yes", "--set", f"{name}=yes")["enrolled"] == 1
+    answers = ("--yes", "--set", f"{name}=yes")
+    clerk.type("import", path, *NOTICE, *answers, "--set", "date=2025-05-01", code=4)  # before he left
+    assert clerk.ask("import", path, *NOTICE, *answers, "--set", "date=2025-09-01")["enrolled"] == 1
     assert clerk.register().pseudonyms()["7a-02"] not in before
 
 
