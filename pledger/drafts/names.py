@@ -195,7 +195,7 @@ _NUMBERED_CLASS = re.compile(
 
 
 def level_in(class_name: str) -> str:
-    """Return the year of study that a name such as ``7а`` states; "" for a free name such as ``SS1A``."""
+    """Return the year of study that a name such as ``7а`` states; "" for a free name such as "SS1A"."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)
     return parts[1] if parts else ""
 

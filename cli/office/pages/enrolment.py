@@ -192,7 +192,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if fault := second_number_fault(by_number(session.register.pupils.values()), current, number):
         return refuse(shown_of(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
     if (changed := replace(current.with_second_number(number), name=name)) != current:
-        session.rename(changed)
+        session.store_names(changed)
     if to_class not in ("", pupil.class_name):
         advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")

@@ -21,7 +21,7 @@ from pledger.workspace.sync.session import Session
 def next_class(pupil: Pupil) -> str:
     """Propose the name of a pupil's class a year later: ``Year 7 Oak`` becomes ``Year 8 Oak``.
 
-    Return "" unless the name has the pupil's year of study: only a person knows what follows ``SS1A``.
+    Return "" unless the name has the pupil's year of study: only a person knows what follows "SS1A".
     """
     number = LEVEL.search(pupil.class_name)
     if number is None or int(number[0]) != pupil.level_number:

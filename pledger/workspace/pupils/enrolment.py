@@ -163,7 +163,7 @@ def record_enrolment(
     """
     result = record_plan(session, plan, named=enrolment.named, offline=offline)
     if enrolment.numbered and not result.is_refused:
-        session.rename(*enrolment.numbered)
+        session.store_names(*enrolment.numbered)
     enrolled = set() if result.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
@@ -187,7 +187,7 @@ def _drafts(
         if child.state == "wrong":
             problems.append(child.row.problem("name", child.text, "pupil.invalid"))
     for child in chosen:
-        notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields})
+        notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields}, faults={})
         names = (LOCAL_ID, *kinds["enrolment"].fields)
         enrolment_row = child.row._replace(
             cells={name: text for name, text in child.row.cells.items() if name in names}

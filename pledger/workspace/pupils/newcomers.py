@@ -58,7 +58,7 @@ class Newcomer:
     """The school's own id of the pupil. It stays in the workspace, like the name and the class."""
     name: str = field(repr=False)
     class_name: str
-    """The name of the class, such as ``10A`` or ``Sunflowers``. Only its year of study is recorded."""
+    """The name of the class, such as ``10A`` or "Sunflowers". Only its year of study is recorded."""
     since: datetime.date = field(kw_only=True)
     """The first day in this class."""
     how: EntryType = field(kw_only=True)

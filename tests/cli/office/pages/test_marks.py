@@ -116,7 +116,7 @@ def test_the_rare_fields_of_an_achievement_are_folded_until_they_have_a_value(of
 def test_namesakes_in_a_class_are_told_apart_by_their_numbers(clerk: Clerk, office: OfficeClient) -> None:
     with at_work(clerk) as session:
         for number in ("7a-01", "7a-02"):
-            session.rename(replace(session.child(number), name="O'Neill Ben"))
+            session.store_names(replace(session.child(number), name="O'Neill Ben"))
     labels = {"O'Neill Ben · 7a-01", "O'Neill Ben · 7a-02"}
     open_column(office)
     assert labels <= office.page.labels.keys()

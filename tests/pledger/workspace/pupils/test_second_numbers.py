@@ -45,7 +45,7 @@ def numbers(clerk: Clerk) -> dict[str, str]:
 
 def set_number(clerk: Clerk, number: str) -> None:
     with at_work(clerk) as session:
-        session.rename(session.known_pupil("7a-01").with_second_number(number))
+        session.store_names(session.known_pupil("7a-01").with_second_number(number))
 
 
 def test_second_numbers_tell_namesakes_apart_in_later_files_and_in_lists(clerk: Clerk) -> None:
