@@ -180,9 +180,9 @@ def class_text(name: str, level: str) -> str:
 def level_of_class(pupils: Iterable[Pupil], name: str) -> str:
     """Return the year of study that all pupils of a class have; for a new class, the year that its name
     states. Return "" if a person has to say the year."""
-    levels = {pupil.level for pupil in pupils if pupil.is_here and pupil.class_name == name} or {
-        level_in(name)
-    }
+    levels = {pupil.level for pupil in pupils if pupil.is_here and pupil.class_name == name}
+    if not levels:
+        return level_in(name)
     return levels.pop() if len(levels) == 1 else ""
 
 

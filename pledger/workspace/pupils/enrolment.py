@@ -163,7 +163,9 @@ def record_enrolment(
     """
     result = record_plan(session, plan, named=enrolment.named, offline=offline)
     if enrolment.numbered and not result.is_refused:
-        session.store_names(*enrolment.numbered)
+        lines = session.register.pupils  # a pupil may have been renamed since the list was read
+        numbered = (pupil for pupil in enrolment.numbered if pupil.local_id in lines)
+        session.store_names(*(lines[pupil.local_id].with_newer_number(pupil) for pupil in numbered))
     enrolled = set() if result.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
