@@ -119,6 +119,8 @@ class Reader:
             assert trouble[0] in self.user.say(*words, code=2)
         else:
             answers = [f"{PASSPHRASE} for {example}"] * 2 if "passphrase" in words else ["1", "y"] * 3
+            if words[0] == "enrol" and "--since" not in words:
+                answers.insert(0, "2026-09-01")
             printed = self.user.say(*words, answers=answers)
             if backup := re.search(r"\S+\.backup", printed):
                 self.known["BACKUP"] = backup[0].removeprefix(str(self.folder))
