@@ -16,6 +16,7 @@ from cli.terminal.options import (
     ISO_DATE,
     again_option,
     command,
+    correct_option,
     encoding_option,
     home_option,
     offline_option,
@@ -64,6 +65,7 @@ from pledger.errors import Usage
     metavar="COUNT",
     help="For a feed: confirm exactly so many corrections.",
 )
+@correct_option
 @again_option
 @plan_options
 @offline_option

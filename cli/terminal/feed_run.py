@@ -28,6 +28,7 @@ _FOR_PEOPLE = (
     "notice_file",
     "skip_bad",
     "again",
+    "correct",
     "offline",
 )
 

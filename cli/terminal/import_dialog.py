@@ -12,6 +12,7 @@ from pathlib import Path
 from cli.terminal import output
 from cli.terminal.advice import cell_problem
 from cli.terminal.answer import Answer
+from cli.terminal.differences import correct_and_report, difference_parts
 from cli.terminal.import_report import key_text, reading_parts, refusal_text
 from cli.terminal.options import (
     take_assignments,
@@ -68,6 +69,7 @@ class ImportOptions:
     shown_on: datetime.date | None
     notice_lang: str
     skip_bad: bool
+    correct: bool
     again: bool
     dry_run: bool
     yes: bool
@@ -105,7 +107,12 @@ def import_file(session: Session, options: ImportOptions) -> None:
         saved = saved_reading(preview.reading, preview.headers, file.answers)
         create_file(options.save_reading, format_saved(saved))
         output.remark(say("{path}: how the file was read", options.save_reading))
-    _sign_and_report(session, options, file, preview)
+    if options.correct:
+        correct_and_report(
+            session, preview.differences, yes=options.yes, dry_run=options.dry_run, offline=options.offline
+        )
+    else:
+        _sign_and_report(session, options, file, preview)
 
 
 def _check_used(given: Answers, preview: Preview) -> None:
@@ -184,6 +191,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         *reading_parts(preview, with_records=options.dry_run or not options.yes),
         *(enrolment_parts(preview.enrolment) if preview.enrolment else ()),
         *(plan_parts(plan) if plan else ()),
+        *difference_parts(preview.differences),
     ]
     value = {
         "file": str(options.file),

@@ -35,6 +35,10 @@ class FileSheets:
     sheets: list[Sheet]
     remarks: tuple[str, ...] = ()
 
+    def label_of(self, sheet: Sheet) -> str:
+        """Return the name of the file for messages, with the name of the sheet if the file has several."""
+        return f"{self.name}, {sheet.name}" if len(self.sheets) > 1 else self.name
+
 
 def read_bytes(path: Path) -> bytes:
     """Return the content of a file, at most one byte more than `read_sheets` accepts."""

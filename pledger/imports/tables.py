@@ -26,8 +26,7 @@ _TABLES_MAX = 200
 def tables_of(file: FileSheets, school: SchoolData, dialogue: Dialogue) -> Iterator[Grid]:
     """Yield the tables of a file. Every cell with a value is in exactly one of them."""
     for number, sheet in enumerate(file.sheets, 1):
-        name = f"{file.name}, {sheet.name}" if len(file.sheets) > 1 else file.name
-        whole = Grid(key=str(number), file=name, sheet=sheet)
+        whole = Grid(key=str(number), file=file.label_of(sheet), sheet=sheet)
         parts = [part for part in _parts_of(whole, school, dialogue) if part.rows] if sheet.rows else []
         for count, part in enumerate(parts, 1):
             table = replace(part, key=f"{number}.{count}") if count > 1 else part

@@ -98,7 +98,8 @@ def test_a_class_goes_out_and_comes_back(
     for path in (table, workbook, colleague.file("saved.csv", saved_by_a_spreadsheet(table.read_bytes()))):
         assert colleague.ask("import", path)["is_unchanged_download"]
 
-    next_term = colleague.file("next.csv", table.read_text(encoding="utf-8-sig").replace('"t1"', '"t2"'))
+    without_checksums = re.sub(r'("t1".*)"c[0-9a-f-]{21}"', r"\1", table.read_text(encoding="utf-8-sig"))
+    next_term = colleague.file("next.csv", without_checksums.replace('"t1"', '"t2"'))
     assert "left out: 30." in colleague.type("import", next_term, "--yes").stderr, "the attendance"
     colleague.type("import", next_term, "--set", "kind=attendance_summary", "--yes")
     added = Counter((record.kind, record.fields["term"]) for record in colleague.records())
@@ -108,14 +109,15 @@ def test_a_class_goes_out_and_comes_back(
     edited.worksheets[1]["E4"] = "City Cup"
     edited.create_sheet("Notes").append(["Ask the head about the cup"])
     edited.save(workbook)
-    clerk.type("import", workbook, "--yes")
-    assert [record.fields["title"] for record in clerk.entries()[-1].records] == ["City Cup"]
+    clerk.type("import", workbook, "--yes", "--correct")
+    [correction] = clerk.entries()[-1].records
+    assert correction.fields["title"] == "City Cup" and correction.supersedes
 
     rename(clerk, "001", "=1+1")
     with unlocked_office(clerk.home) as office:
         open_class(office, "10A")
         office.press("all-csv")
         names = [row["name"] for row in rows_of(office.saved)]
-        assert len(names) == len(rows) + 1 and "'=1+1" in names
+        assert len(names) == len(rows) and "'=1+1" in names
         office.get("import")
         assert "There is nothing to add" in office.press("Next", {"file": ("10A.csv", office.saved)})

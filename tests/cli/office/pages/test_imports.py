@@ -131,7 +131,8 @@ def test_a_conflict_can_be_corrected_after_the_rest_was_signed(office: OfficeCli
     preview = office.url
     office.press("Sign 1 mark")
     office._go("GET", preview)
-    assert "Everything in this file is recorded already." in office.press("Correct it to 4 (good)")
+    assert "Recorded 5 (excellent), file 4 (good)" in office.text
+    assert "Everything in this file is recorded already." in office.press("Correct this record")
 
 
 def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(

@@ -1,0 +1,22 @@
+"""Takes the form of ``parts.differences``, which corrects records to the values in a file."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cli.office.web.answers import Message, PageRequest
+from pledger.i18n import say
+from pledger.workspace.importing.differences import Difference, correct_differences
+from pledger.workspace.sync.session import Session
+
+
+def correct_chosen(session: Session, request: PageRequest, shown: Sequence[Difference]) -> Message:
+    """Correct one of the ``shown`` differences, or all; return the message for the next page."""
+    choice = request.text("difference")
+    chosen = [difference for place, difference in enumerate(shown) if choice in ("all", str(place))]
+    done = correct_differences(session, chosen)
+    if done.is_refused:
+        raise done.errors[0]
+    if done.waiting:
+        return Message(say("Signed. It is kept on this computer, and will be sent when the server answers."), "wait")
+    return Message(say("{count} record is corrected.", len(chosen), plural="{count} records are corrected."))

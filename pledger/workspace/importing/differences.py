@@ -1,0 +1,172 @@
+"""Finds the rows of a file that differ from a record in the ledger, and corrects these records.
+
+A row differs if the ledger has the same fact with another value. A row of a download also differs if its
+term, subject or title was edited: the node would take it for a further fact, but its checksum names the
+record that it came from. Nothing is corrected unless a person asks for it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from ledger.records.record import Record
+from ledger.schema.record_types import identity_of
+from ledger.sentence import Sentence
+from pledger.drafts.rows import UNIT_FIELD, Draft
+from pledger.errors import CellProblem, ExistingRecord
+from pledger.i18n import say
+from pledger.spoken import value_text
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.recording.corrections import (
+    DEFAULT_REASON,
+    Corrector,
+    check_corrections,
+    record_corrections,
+)
+from pledger.workspace.recording.submit import SubmitResult
+from pledger.workspace.store.history import History
+from pledger.workspace.sync.session import Session
+
+_IF_NEW = Sentence("If it is a new record, empty its cell «Checksum»")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Difference:
+    """A row, and the record that says something else."""
+
+    draft: Draft
+    pupil: Pupil
+    existing: bytes
+    """Hash of the record."""
+    old: Mapping[str, object]
+    """The fields of the record; empty if this computer does not have it."""
+    changes: Mapping[str, str]
+    """The fields that a correction changes, as texts. An empty text removes a field."""
+    identity: Sequence[str]
+    """The key fields of the kind."""
+
+    @property
+    def about(self) -> str:
+        """The pupil, and the key fields that stay: the subject and term, or the contest."""
+        fields = self.draft.fields
+        names = (name for name in self.identity if name not in (*self.changes, UNIT_FIELD, "result_type"))
+        texts = (value_text(name, fields[name], fields) for name in names if name in fields)
+        return ", ".join([self.pupil.name, self.pupil.class_name, *texts])
+
+    @property
+    def text(self) -> str:
+        """The old and the new values: "Recorded 8, file 3"."""
+        old, new = (
+            " · ".join(value_text(name, fields.get(name, "–"), fields) for name in self.changes)
+            for fields in (self.old, self.draft.fields)
+        )
+        if not self.old:
+            return say("A colleague has recorded something else, file {new}", new)
+        return say("Recorded {old}, file {new}", old, new)
+
+
+def hold_edited_rows(
+    session: Session, drafts: Sequence[Draft], origins: Mapping[tuple[str, int | None], str]
+) -> tuple[list[Draft], list[CellProblem]]:
+    """Return the drafts that may go on, and a problem for each row that would add a second record.
+
+    ``origins`` are those of `ReturnedDownload`.
+    """
+    history, claims = session.history(), Counter(origins.values())
+    others, problems = list[Draft](), list[CellProblem]()
+    for draft in drafts:
+        origin = origins.get((draft.file, draft.row))
+        if origin is None:
+            others.append(draft)
+            continue
+        old = _latest_version(history, draft, origin)
+        if old and _is_same_fact(session, old, draft):
+            others.append(draft)
+        elif old is None or claims[origin] > 1:
+            text = Sentence("it is not clear which record this changed row replaces. {advice}", _IF_NEW)
+            problems.append(draft.problem("row.origin", text))
+        else:
+            problems.append(_edited_problem(session, history, old, draft))
+    return others, problems
+
+
+def _latest_version(history: History, draft: Draft, origin: str) -> Record | None:
+    """Return the live version of the pupil's record whose hash starts with ``origin``, if this computer has
+    it."""
+    for held in history.of_pupil(draft.pseudonym) if origin else ():
+        if held.record.hash.hex().startswith(origin) and held.record.kind == draft.kind:
+            return history.newest(held.record)
+    return None
+
+
+def _is_same_fact(session: Session, record: Record, draft: Draft) -> bool:
+    kind = session.record_schema.kinds[draft.kind]
+    return record.kind == draft.kind and identity_of(kind, record.fields) == draft.identity
+
+
+def _edited_problem(session: Session, history: History, old: Record, draft: Draft) -> CellProblem:
+    """Return the problem of a row whose key fields differ from ``old``, with the correction if possible."""
+    records = (held.record for held in history.of_pupil(draft.pseudonym))
+    if any(history.is_live(record) and _is_same_fact(session, record, draft) for record in records):
+        text = Sentence(
+            "changed into something that has a record already. To compare the row with that record, empty "
+            "its cell «Checksum»"
+        )
+        return draft.problem("row.origin", text)
+    values = dict.fromkeys(session.record_schema.kinds[draft.kind].identity, "") | dict(draft.fields)
+    changes = [(name, str(value)) for name, value in values.items() if value != old.fields.get(name, "")]
+    text = Sentence("changed since the download, so it can correct its record. {advice}", _IF_NEW)
+    return replace(
+        draft.problem("row.edited", text), existing=ExistingRecord(hash=old.hash), correction=tuple(changes)
+    )
+
+
+def differences_in(
+    session: Session, drafts: Sequence[Draft], problems: Sequence[CellProblem]
+) -> list[Difference]:
+    """Return the differences among the problems of some drafts. A row with a further problem has none."""
+    history, differences = session.history(), list[Difference]()
+    counts = Counter(problem.where for problem in problems)
+    by_place = {draft.where: draft for draft in drafts} if problems else {}
+    for problem in problems:
+        if not (problem.existing and problem.correction) or counts[problem.where] > 1:
+            continue
+        draft = by_place[problem.where]
+        held = history.find(draft.pseudonym, problem.existing.hash)
+        old = held.record.fields if held else {}
+        if changes := {name: text for name, text in problem.correction if str(old.get(name, "")) != text}:
+            differences.append(
+                Difference(
+                    draft=draft,
+                    pupil=session.register.pupils[draft.local_id],
+                    existing=problem.existing.hash,
+                    old=old,
+                    changes=changes,
+                    identity=session.record_schema.kinds[draft.kind].identity,
+                )
+            )
+    return differences
+
+
+def correct_differences(
+    session: Session, differences: Sequence[Difference], *, offline: bool = False
+) -> SubmitResult:
+    """Give the records the values of their rows, under one signature.
+
+    Raises `ListRefused` or `Refused`, and signs nothing, if a record cannot be corrected.
+    """
+    corrector = Corrector(session)
+    corrections = [
+        corrector.correct(
+            corrector.find(difference.existing.hex(), offline=offline),
+            difference.changes,
+            DEFAULT_REASON,
+            difference.draft.label,
+        )
+        for difference in differences
+    ]
+    confirmed = {code for difference in differences for code in difference.draft.confirmed}
+    check_corrections(session, corrections, confirmed=confirmed, offline=offline)
+    return record_corrections(session, corrections, offline=offline)
