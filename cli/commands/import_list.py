@@ -23,6 +23,7 @@ from cli.terminal.options import (
     passphrase_option,
     plan_options,
     sheet_option,
+    skip_bad_option,
 )
 from pledger.errors import Usage
 
@@ -54,7 +55,7 @@ from pledger.errors import Usage
 @click.option(
     "--notice-lang", default="", help="Language of the notice. Default: ru under Russian law, else en."
 )
-@click.option("--skip-bad", is_flag=True, help="Sign what is clear, and leave the rest for another time.")
+@skip_bad_option
 @click.option("--unattended", is_flag=True, help="Run as a feed from the school's own system. See above.")
 @click.option(
     "--source", default="", metavar="NAME", help="For a feed: the name of this export, the same in each run."

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from cli.terminal import output
 from cli.terminal.answer import Part, Table
+from cli.terminal.plans import SigningOptions
 from cli.terminal.results import answer_of
 from pledger.errors import Undone
 from pledger.i18n import headings, say, say_label
@@ -22,23 +23,23 @@ def difference_parts(differences: Sequence[Difference]) -> Iterator[Part]:
 
 
 def _table_of(differences: Sequence[Difference]) -> Table:
-    rows = [[say_label(difference.draft.label), difference.about, difference.text] for difference in differences]
+    rows = [
+        [say_label(difference.draft.label), difference.about, difference.text] for difference in differences
+    ]
     return Table(columns=headings(["from", "pupil", "what"]), rows=rows)
 
 
-def correct_and_report(
-    session: Session, differences: Sequence[Difference], *, yes: bool, dry_run: bool, offline: bool
-) -> None:
+def correct_and_report(session: Session, differences: Sequence[Difference], options: SigningOptions) -> None:
     """Correct all differences after a confirmation, and end the command. No new record is signed."""
     count, table = len(differences), _table_of(differences)
     rest = say("--correct signs only corrections. For all other rows, type the command again without it.")
-    if dry_run or not differences:
+    if options.dry_run or not differences:
         shown: Part = table if differences else say("No row can correct a record.")
         output.show({"differences": count, "recorded": 0}, shown, say("Nothing was signed."), rest)
         return
     question = say("Correct {count} record?", count, plural="Correct {count} records?")
-    if not (yes or output.ask_yes(question, table)):
+    if not (options.yes or output.ask_yes(question, table)):
         raise Undone("not confirmed: nothing was signed")
-    answer = answer_of(correct_differences(session, differences, offline=offline))
-    parts = (*([table] if yes else []), *answer.parts, rest)
+    answer = answer_of(correct_differences(session, differences, offline=options.offline))
+    parts = (*([table] if options.yes else []), *answer.parts, rest)
     output.show_answer(replace(answer, parts=parts), differences=count)

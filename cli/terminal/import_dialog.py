@@ -14,10 +14,18 @@ from cli.terminal.advice import cell_problem
 from cli.terminal.answer import Answer
 from cli.terminal.differences import correct_and_report, difference_parts
 from cli.terminal.import_report import key_text, reading_parts, refusal_text
+from cli.terminal.marksheets import sign_returned
 from cli.terminal.options import (
     take_assignments,
 )
-from cli.terminal.plans import enrolment_parts, is_shown, plan_parts, refusal_parts, verdicts_value
+from cli.terminal.plans import (
+    SigningOptions,
+    enrolment_parts,
+    is_shown,
+    plan_parts,
+    refusal_parts,
+    verdicts_value,
+)
 from cli.terminal.results import answer_of
 from ledger.sentence import Sentence
 from pledger.base.files import create_file, hash_file, read_file
@@ -39,6 +47,7 @@ from pledger.imports.reader import FILE_BYTES_MAX, FileSheets, read_bytes
 from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_saved, saved_reading
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
+from pledger.workspace.importing.marksheets import is_marksheet
 from pledger.workspace.importing.memory import read_import_memory
 from pledger.workspace.importing.preview import ImportedFile, Preview, preview_file, school_of, sign
 from pledger.workspace.importing.questions import answer_to, asked_of, listed, worded
@@ -55,7 +64,7 @@ _PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ImportOptions:
+class ImportOptions(SigningOptions):
     """The arguments and options of the command."""
 
     file: Path
@@ -68,12 +77,6 @@ class ImportOptions:
     notice_file: Path | None
     shown_on: datetime.date | None
     notice_lang: str
-    skip_bad: bool
-    correct: bool
-    again: bool
-    dry_run: bool
-    yes: bool
-    offline: bool
 
 
 def import_file(session: Session, options: ImportOptions) -> None:
@@ -84,6 +87,9 @@ def import_file(session: Session, options: ImportOptions) -> None:
         encoding=options.encoding or "",
         notice=_notice(options),
     )
+    if not (options.assignments or options.reading or options.sheet) and is_marksheet(session, file):
+        sign_returned(session, [file], options)
+        return
     school = school_of(session, read_import_memory(session.store))
     saved = read_saved(options.reading) if options.reading else SavedReading()
     if options.reading and saved.headers != headers_of(file.sheets(), school):
@@ -108,9 +114,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
         create_file(options.save_reading, format_saved(saved))
         output.remark(say("{path}: how the file was read", options.save_reading))
     if options.correct:
-        correct_and_report(
-            session, preview.differences, yes=options.yes, dry_run=options.dry_run, offline=options.offline
-        )
+        correct_and_report(session, preview.differences, options)
     else:
         _sign_and_report(session, options, file, preview)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from cli.terminal import output
@@ -20,6 +21,18 @@ from pledger.workspace.recording.plan import ERASED, ListPlan, Verdicts
 ROWS_SHOWN = 20
 """Most rows to show on the screen; ``--json`` contains all rows."""
 WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SigningOptions:
+    """The options that say what is signed of a file, and how."""
+
+    skip_bad: bool
+    correct: bool
+    again: bool
+    dry_run: bool
+    yes: bool
+    offline: bool
 
 
 def verdicts_value(checked: Verdicts) -> dict[str, Any]:

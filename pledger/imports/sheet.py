@@ -63,7 +63,7 @@ class Sheet:
 
     def put(self, row: int, column: int, text: str, oddity: Oddity = "") -> None:
         """Store a cell's text on a single line. Of a text that no field accepts, keep only the start."""
-        if text := _in_line(text):
+        if text := in_line(text):
             self.rows.setdefault(row, {})[column] = text
             if oddity:
                 self.oddities.setdefault(row, {})[column] = oddity
@@ -79,7 +79,8 @@ class Sheet:
 
 
 @lru_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
-def _in_line(text: str) -> str:
+def in_line(text: str) -> str:
+    """Return a text as a sheet holds it."""
     return clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])
 
 

@@ -9,7 +9,7 @@ from functools import partial
 from cli.office.pages.classes import chosen_book, class_of_year_in
 from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
 from cli.office.pages.signing import ProposalTexts, Row, doubt_text, propose, refusal_text, refuse
-from cli.office.parts.fields import FIELD, fields_of, filled, line_about, marks_of, typed_in
+from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.render import mark_text, term_name
 from cli.office.web.routes import Job, Routes
@@ -23,6 +23,7 @@ from pledger.workspace.model.gradebook import SchoolClass, given_mark, mark_fiel
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, Corrector, check_corrections
 from pledger.workspace.recording.typed import TypedList, check_typed, record_typed
+from pledger.workspace.store.subjects import marks_of
 from pledger.workspace.sync.session import Session
 
 routes = Routes()

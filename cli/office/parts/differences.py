@@ -13,10 +13,12 @@ from pledger.workspace.sync.session import Session
 def correct_chosen(session: Session, request: PageRequest, shown: Sequence[Difference]) -> Message:
     """Correct one of the ``shown`` differences, or all; return the message for the next page."""
     choice = request.text("difference")
-    chosen = [difference for place, difference in enumerate(shown) if choice in ("all", str(place))]
+    chosen = [difference for place, difference in enumerate(shown) if choice in ("all", f"only-{place}")]
     done = correct_differences(session, chosen)
     if done.is_refused:
         raise done.errors[0]
     if done.waiting:
-        return Message(say("Signed. It is kept on this computer, and will be sent when the server answers."), "wait")
+        return Message(
+            say("Signed. It is kept on this computer, and will be sent when the server answers."), "wait"
+        )
     return Message(say("{count} record is corrected.", len(chosen), plural="{count} records are corrected."))

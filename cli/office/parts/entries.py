@@ -14,6 +14,7 @@ from ledger.schema.record_types import is_withdrawal
 from pledger.i18n import say, say_label, translated, translated_under
 from pledger.protocol.messages import ReportedViolation
 from pledger.spoken import spoken
+from pledger.workspace.model.pupil import some_of
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.index import EntrySummary, IndexedEntry, files_of
 from pledger.workspace.store.outbox import OutboxEntry
@@ -219,7 +220,7 @@ def _plain_title(
     Without files the title also names the pupil if there is only one.
     """
     if files:
-        return ", ".join(files)
+        return some_of(files)
     titles = ", ".join(spoken("title", kind) for kind in kinds)
     pupil = register.with_pupil(*pseudonyms) if len(pseudonyms) == 1 else None
     return f"{titles}: {pupil.name}" if pupil else titles

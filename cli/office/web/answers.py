@@ -43,6 +43,7 @@ class PageRequest:
 
     fields: Mapping[str, Sequence[str]] = field(default_factory=dict, repr=False)
     files: Mapping[str, Upload] = field(default_factory=dict)
+    """By the name of the field. Further files of the same field have a number behind the name."""
     page: str = "classes"
     """The path of the page with the form."""
     message: Message | None = None

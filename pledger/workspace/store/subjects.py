@@ -10,14 +10,14 @@ same subject under two names, the earlier name stays.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, lru_cache
 from typing import Any, Literal, TypeAlias
 
 from ledger.codec import Natural
 from ledger.schema.line import line_key, line_problem
-from ledger.schema.record_types import OWN_SCALE
+from ledger.schema.record_types import OWN_SCALE, Kind
 from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula
 from pledger.drafts.values import listed_mark
@@ -68,6 +68,19 @@ class SchoolLists:
                 ", ".join(self.marks) or "–",
             )
             yield Finding(code="mark.unlisted", field="value", text=fields["value"], message=message)
+
+
+def rule_of_marks(kind: Kind, scale: str) -> Mapping[str, Any]:
+    """Return the JSON Schema for the marks of a scale; it is empty for the school's own scale."""
+    for condition in kind.schema["allOf"]:
+        if scale in condition["if"]["properties"].get("scale", {}).get("enum", ()):
+            return dict(condition["then"]["properties"]["value"])
+    return {}
+
+
+def marks_of(kind: Kind, scale: str, lists: SchoolLists) -> Sequence[str]:
+    """Return the marks of a scale, the highest first; none if there are too many for a list."""
+    return lists.marks if scale == OWN_SCALE else tuple(reversed(rule_of_marks(kind, scale).get("enum", ())))
 
 
 def read_lists(store: SealedStore) -> SchoolLists:

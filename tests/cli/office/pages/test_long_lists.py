@@ -129,7 +129,7 @@ def test_a_correction_changes_the_cell_of_its_own_sheet(computer: Computer, offi
         head = ["Ученик", "Алгебра"]
         return two_sheets([head, ["Сказкина Алёна", first]], [head, ["Выдумкина Варвара", second]])
 
-    for data, button in ((marks(5, 5), "Sign 2 marks"), (marks(3, 4), "1")):
+    for data, button in ((marks(5, 5), "Sign 2 marks"), (marks(3, 4), "only-1")):
         choose(office, "marks.xlsx", data)
         answer(office, FACTS)
         office.press(button)

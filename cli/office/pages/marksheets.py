@@ -1,0 +1,83 @@
+"""Takes the marksheets that teachers have returned: any number of files, one page, one signature.
+
+The files are kept in memory only. `cli.office.pages.downloads` saves the empty marksheets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from cli.office.pages.signing import result_message
+from cli.office.parts.differences import correct_chosen
+from cli.office.web.answers import GoTo, Message, Page, PageRequest, page
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.workspace.importing.marksheets import ReturnedMarksheets, preview_marksheets
+from pledger.workspace.importing.preview import ImportedFile
+from pledger.workspace.recording.plan import record_plan
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShownMarksheets:
+    """The chosen files, and what a page has shown of them."""
+
+    files: Sequence[ImportedFile]
+    preview: ReturnedMarksheets
+
+
+def show_returned(
+    office: Office, session: Session, files: Sequence[ImportedFile], message: Message | None = None
+) -> Page:
+    """Read the files, ask the node, and return the page with the marks to sign."""
+    preview = preview_marksheets(session, files)
+    shown = ShownMarksheets(files=files, preview=preview)
+    return page("returned.html", preview=preview, list=office.keep(shown), message=message)
+
+
+@routes.post("returned")
+def read_returned(office: Office, request: PageRequest) -> Job:
+    """Show the marks in the uploaded files."""
+    files = [ImportedFile(name=upload.name, data=upload.data) for upload in request.files.values()]
+    if not files:
+        raise Usage("choose a file first")
+    session = yield say("Reading the marksheets")
+    return show_returned(office, session, files)
+
+
+def _shown_in(office: Office, request: PageRequest) -> ShownMarksheets | Page:
+    return office.kept(request.text("list"), ShownMarksheets) or page("too_old.html", status=409)
+
+
+@routes.post("returned/correct", _shown_in)
+def correct(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job:
+    """Correct records in the ledger to the marks in the files."""
+    session = yield say("Correcting a record")
+    return show_returned(
+        office, session, shown.files, correct_chosen(session, request, shown.preview.differences)
+    )
+
+
+@routes.post("returned/sign", _shown_in)
+def sign(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job:
+    """Sign the marks if they are still those on the page. What was left out is shown again."""
+    session = yield say("Signing")
+    current = preview_marksheets(session, shown.files)
+    if current.plan.drafts != shown.preview.plan.drafts:
+        changed = say(
+            "Something has changed since this page was shown, so nothing was signed. Check it again."
+        )
+        return show_returned(office, session, shown.files, Message(changed, "wait"))
+    done = record_plan(session, current.plan, offline=False)
+    count = say(
+        "{count} record is now in the ledger.", done.recorded, plural="{count} records are now in the ledger."
+    )
+    message = result_message(done, count)
+    if current.refused or current.plan.problems:
+        return show_returned(office, session, shown.files, message)
+    return GoTo("classes", message)

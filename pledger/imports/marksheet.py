@@ -1,0 +1,152 @@
+"""Defines a marksheet, which the office gives to a teacher, and reads it back without a guess.
+
+A marksheet has a title, a hidden *seal*, and the two columns `HEADERS`. The seal holds class, subject, term,
+year and scale, and a checksum over them and the title. So the title that the teacher saw says what is signed.
+The checksum is no secret: it finds mistakes, and the clerk answers for the rest.
+
+A mark belongs to the name beside it. Everything is found by its text and not by its place, so a teacher may
+sort, add rows and columns, and rename file and tab.
+
+Rejected: a code in each row. People sort the two columns that they see, and the codes would stay behind.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+
+from ledger.sentence import Sentence
+from pledger.errors import CellProblem, ListMalformed
+from pledger.imports.downloaded import in_all_languages, row_checksum
+from pledger.imports.reader import FileSheets
+from pledger.imports.sheet import Sheet, letters_of
+
+HEADERS = {"name": Sentence("Pupil"), "value": Sentence("Mark")}
+INSTRUCTION = Sentence(
+    "Fill in the marks. Leave a cell empty if there is no mark. Do not change title or names."
+)
+_SEAL = "pledger-marksheet-1 "
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Heading:
+    """What all marks of a marksheet have in common."""
+
+    school: str
+    class_name: str
+    subject: str
+    year: str
+    term: str
+    scale: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MarkRow:
+    """A row with a name or a mark."""
+
+    number: int
+    name: str
+    mark: str
+    cell: str
+    """The cell of the mark, such as "B7"."""
+    fault: str
+    """Why the cell must not be taken as it reads; "" if it may."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Marksheet:
+    """A marksheet that has come back."""
+
+    heading: Heading
+    rows: Sequence[MarkRow]
+    other_texts: Sequence[str]
+    """What the teacher has written outside of the two columns."""
+
+    @property
+    def marked(self) -> list[MarkRow]:
+        """The rows that have a mark."""
+        return [row for row in self.rows if row.mark]
+
+
+def format_seal(heading: Heading, title: str, owner: str) -> str:
+    """Return the text of the seal. ``owner`` names ledger and school."""
+    facts = json.dumps(asdict(heading), ensure_ascii=False, separators=(",", ":"))
+    facts = facts.replace(" ", r"\u0020")  # readers join several spaces
+    return f"{_SEAL}{row_checksum(owner, {'title': title, 'facts': facts})} {facts}"
+
+
+def has_marksheet(file: FileSheets, owner: str) -> bool:
+    """Return whether a sheet of a file has a seal that fits its title."""
+    return any(_unseal(sheet, owner) for sheet in file.sheets)
+
+
+def is_list_of_marks(sheet: Sheet) -> bool:
+    """Return whether a sheet is like the hidden one from which a teacher chooses the marks."""
+    return sheet.is_hidden and sheet.columns == [1]
+
+
+def read_marksheet(sheet: Sheet, label: str, owner: str) -> Marksheet:
+    """Return the content of a marksheet. Raises `ListMalformed`, with ``label``, for any other sheet."""
+    if not _seals_in(sheet):
+        text = Sentence("not a marksheet. Import it as a list")
+        raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.none")])
+    if (unsealed := _unseal(sheet, owner)) is None:
+        text = Sentence(
+            "the title was changed, or the marksheet is from another school. Save a new marksheet for the "
+            "right class, subject and term, and copy the marks into it"
+        )
+        raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.title")])
+    heading, own_texts = unsealed
+    own_texts |= in_all_languages({"": INSTRUCTION}).keys()
+    header_row, names, marks = _header_of(sheet, label)
+    rows, others = list[MarkRow](), list[str]()
+    for number, cells in sorted(sheet.rows.items()):
+        texts = {place: text for place, text in cells.items() if text not in own_texts}
+        name, mark = texts.pop(names, ""), texts.pop(marks, "")
+        others += texts.values()
+        if number != header_row and (name or mark):
+            cell, fault = f"{letters_of(marks)}{number}", _fault_of(sheet, number, names, marks)
+            rows.append(MarkRow(number=number, name=name, mark=mark, cell=cell, fault=fault))
+    return Marksheet(heading=heading, rows=rows, other_texts=others)
+
+
+def _seals_in(sheet: Sheet) -> list[str]:
+    return [text for cells in sheet.rows.values() for text in cells.values() if text.startswith(_SEAL)]
+
+
+def _unseal(sheet: Sheet, owner: str) -> tuple[Heading, set[str]] | None:
+    """Return the heading, and the texts of seal and title; None unless a single seal fits a title."""
+    seals = _seals_in(sheet)
+    if len(seals) != 1:
+        return None
+    try:
+        heading = Heading(**json.loads(seals[0].rpartition(" ")[2]))
+    except (ValueError, TypeError):
+        return None
+    texts = (text for cells in sheet.rows.values() for text in cells.values())
+    title = next((text for text in texts if format_seal(heading, text, owner) == seals[0]), None)
+    return None if title is None else (heading, {seals[0], title})
+
+
+def _header_of(sheet: Sheet, label: str) -> tuple[int, int, int]:
+    """Return the row of the headers, the column of the names, and the column of the marks."""
+    fields, found = in_all_languages(HEADERS), list[tuple[int, list[int]]]()
+    for number, cells in sheet.rows.items():
+        headers = sorted((fields[text], place) for place, text in cells.items() if text in fields)
+        if {name for name, _ in headers} == HEADERS.keys():
+            found.append((number, [place for _, place in headers]))
+    match found:
+        case [(number, [names, marks])]:
+            return number, names, marks
+    text = Sentence("a marksheet needs exactly one column «Pupil» and one column «Mark». Correct the headers")
+    raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.headers")])
+
+
+def _fault_of(sheet: Sheet, row: int, names: int, marks: int) -> str:
+    if sheet.is_hidden or row in sheet.hidden_rows or marks in sheet.hidden_columns:
+        return Sentence("hidden in the file: show it, if the mark counts")
+    oddities = sheet.oddities.get(row, {})
+    if "struck" in (oddities.get(names), oddities.get(marks)):
+        return Sentence("struck out in the file: remove the line through it, if the mark counts")
+    return ""

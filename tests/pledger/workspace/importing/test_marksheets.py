@@ -1,0 +1,185 @@
+"""Marksheets are saved, treated as teachers treat them, and signed at a real node."""
+
+from __future__ import annotations
+
+import zipfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import openpyxl
+import pytest
+from openpyxl.styles import Font
+from openpyxl.worksheet.worksheet import Worksheet
+
+from cli.terminal.options import now
+from ledger.schema.record_types import school_year
+from pledger.workspace.store.download_notes import read_downloads
+from tests.support.clerks import Clerk, colleague_of, live_records
+from tests.support.family_slips import slips_of
+from tests.support.marksheets import filled_in
+from tests.support.pupil_changes import leave, rename
+
+YEAR = school_year(now().date())
+ALENA, TIHON, ELISEY = "Сказкина Алёна", "Небывалов Тихон", "Придумов Елисей"
+TIHON_ROW, ALENA_ROW = 6, 7
+BOTH = {ALENA: 5, TIHON: "4"}
+SAVE = ("marksheets", "save", "--year", YEAR, "--term", "q1")
+
+
+def empty(clerk: Clerk, *words: str, subject: str = "Алгебра", scale: str = "ru5") -> bytes:
+    path = clerk.folder / f"empty {len(read_downloads(clerk.store))}.xlsx"
+    clerk.type(*SAVE, "--class", "7а", "--subject", subject, "--scale", scale, "-o", path, *words)
+    return path.read_bytes()
+
+
+def saved(clerk: Clerk, *files: bytes) -> list[Path]:
+    paths = [clerk.folder / f"{number}.xlsx" for number, _ in enumerate(files)]
+    for path, data in zip(paths, files, strict=True):
+        path.write_bytes(data)
+    return paths
+
+
+def sign(clerk: Clerk, *files: bytes, code: int = 0) -> dict[str, Any]:
+    return clerk.ask("marksheets", "sign", *saved(clerk, *files), "--yes", "--skip-bad", code=code)
+
+
+def left_out(answer: dict[str, Any], *names: str) -> list[tuple[object, ...]]:
+    return [tuple(problem[name] for name in names) for problem in answer["left_out"]]
+
+
+def test_a_term_goes_out_and_comes_back_under_one_signature(clerk: Clerk) -> None:
+    archive, subjects = clerk.folder / "term.zip", ("--subject", "Алгебра", "--subject", "История")
+    clerk.type(*SAVE, "--scale", "ru5", "-o", archive, code=2)
+    assert clerk.ask(*SAVE, "--scale", "ru5", *subjects, "-o", archive, "--lang", "ru")["marksheets"] == 4
+    assert [Path(note.name) for note in read_downloads(clerk.store)] == [archive]
+    with zipfile.ZipFile(archive) as files:
+        filled = [
+            filled_in(files.read(name), BOTH if name.startswith("7а") else {ELISEY: 3})
+            for name in files.namelist()
+        ]
+    colleague = colleague_of(clerk)
+    assert sign(colleague, *filled, filled[0])["recorded"] == 6 and len(colleague.entries()) == 1
+    assert colleague.marks("subject_title", "value", "school_year", "term", "scale") == [
+        (local_id, subject, mark, YEAR, "q1", "ru5")
+        for local_id, mark in (("7a-01", "5"), ("7a-02", "4"), ("7b-01", "3"))
+        for subject in ("Алгебра", "История")
+    ]
+    assert sign(clerk, *filled)["already_recorded"] == 6
+
+
+def test_each_class_gets_the_subjects_that_it_has(clerk: Clerk) -> None:
+    clerk.type("import", *saved(clerk, filled_in(empty(clerk), BOTH)), "--yes")
+    again = (*SAVE, "--scale", "ru5", "-o", clerk.folder / "next.zip")
+    assert "7б" in clerk.type(*again, code=2).output
+    assert clerk.ask(*again, "--class", "7а")["marksheets"] == 1
+
+
+def test_a_sorted_and_rearranged_marksheet_gives_the_same_marks(clerk: Clerk) -> None:
+    def rearrange(sheet: Worksheet) -> None:
+        sheet.move_range(f"A{TIHON_ROW}:B{TIHON_ROW}", rows=3)
+        sheet.insert_cols(2)
+        sheet["B5"], sheet[f"B{ALENA_ROW}"], sheet["A12"], sheet.title = "Test", 2, "Mrs Pike", "История"
+
+    told = clerk.type("marksheets", "sign", *saved(clerk, filled_in(empty(clerk), BOTH, rearrange)), "--yes")
+    assert clerk.marks("subject_title", "value") == [("7a-01", "Алгебра", "5"), ("7a-02", "Алгебра", "4")]
+    assert "Mrs Pike, Test, 2" in told.output
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_pupil_without_a_mark_is_named(clerk: Clerk, is_deleted: bool) -> None:
+    data = filled_in(empty(clerk), {ALENA: 5}, lambda sheet: is_deleted and sheet.delete_rows(TIHON_ROW))
+    assert TIHON in clerk.type("marksheets", "sign", *saved(clerk, data), "--yes").output
+    assert clerk.marks("value") == [("7a-01", "5")]
+
+
+def with_cell(cell: str, text: str) -> Callable[[Worksheet], object]:
+    return lambda sheet: setattr(sheet[cell], "value", text)
+
+
+def test_a_doubtful_row_is_named_and_not_signed(clerk: Clerk) -> None:
+    edits: list[Callable[[Worksheet], object]] = [
+        with_cell(f"B{TIHON_ROW}", "7"),
+        with_cell(f"A{TIHON_ROW}", "Небывалов"),
+        with_cell(f"A{TIHON_ROW}", ELISEY),
+        with_cell(f"A{TIHON_ROW}", ""),
+        lambda sheet: setattr(sheet.row_dimensions[TIHON_ROW], "hidden", True),
+        lambda sheet: setattr(sheet[f"B{TIHON_ROW}"], "font", Font(strike=True)),
+    ]
+    data = empty(clerk)
+    answer = sign(clerk, *(filled_in(data, BOTH, edit) for edit in edits), code=3)
+    assert left_out(answer, "file", "row") == [(f"{number}.xlsx", TIHON_ROW) for number in range(len(edits))]
+    assert clerk.marks("value") == [("7a-01", "5")]
+
+
+def test_a_bad_file_is_named_and_the_others_are_signed(clerk: Clerk) -> None:
+    def reseal(sheet: Worksheet) -> None:
+        sheet["A3"] = sheet["A3"].value.replace("q1", "q2")
+
+    other = empty(clerk, subject="История")
+    edits = [with_cell("A1", "7б, История"), reseal, with_cell("C5", "Mark"), with_cell("A3", "")]
+    files = [filled_in(empty(clerk), BOTH), *(filled_in(other, BOTH, edit) for edit in edits), b"%PDF"]
+    clerk.type("marksheets", "sign", *saved(clerk, *files), "--yes", code=4)
+    assert clerk.marks() == []
+    assert left_out(sign(clerk, *files, code=3), "file", "code") == [
+        ("1.xlsx", "marksheet.title"),
+        ("2.xlsx", "marksheet.title"),
+        ("3.xlsx", "marksheet.headers"),
+        ("4.xlsx", "marksheet.none"),
+        ("5.xlsx", "field.invalid"),
+    ]
+    assert clerk.marks("subject_title") == [("7a-01", "Алгебра"), ("7a-02", "Алгебра")]
+
+
+def test_two_versions_give_only_the_marks_that_do_not_differ(clerk: Clerk) -> None:
+    data = empty(clerk)
+    first, second = filled_in(data, BOTH), filled_in(data, BOTH | {TIHON: 3})
+    assert left_out(sign(clerk, first, second, code=3), "code") == [("fact.contradiction",)] * 2
+    assert clerk.marks("value") == [("7a-01", "5")]
+    sign(clerk, first)
+    sign(clerk, second, code=3)
+    clerk.type("marksheets", "sign", *saved(clerk, second), "--correct", "--yes")
+    assert sorted(record.fields["value"] for record in live_records(clerk, "subject_result")) == ["3", "5"]
+
+
+def test_a_pupil_who_has_left_since_gets_the_mark(clerk: Clerk) -> None:
+    data = filled_in(empty(clerk), BOTH)
+    leave(clerk, "7a-02", f"{YEAR[:4]}-09-01")
+    assert TIHON in clerk.type("marksheets", "sign", *saved(clerk, data), "--yes").output
+    assert len(clerk.marks()) == 2
+    with pytest.raises(KeyError):
+        filled_in(empty(clerk), {TIHON: 4})
+
+
+def test_namesakes_are_told_apart_or_get_no_mark(clerk: Clerk) -> None:
+    before = filled_in(empty(clerk), {ALENA: 5})
+    rename(clerk, "7a-02", ALENA)
+    assert left_out(sign(clerk, before, code=3), "value") == [(ALENA,)]
+    sign(clerk, filled_in(empty(clerk), {f"{ALENA} · 7a-02": 4}))
+    assert clerk.marks("value") == [("7a-02", "4")]
+
+
+def test_the_column_allows_the_marks_of_its_scale(clerk: Clerk) -> None:
+    def allowed(scale: str) -> list[object]:
+        [path] = saved(clerk, empty(clerk, "--lang", "ru", scale=scale))
+        sheet, *hidden = openpyxl.load_workbook(path)
+        [rule] = sheet.data_validations.dataValidation
+        assert rule.sqref == "B6:B7" and rule.showErrorMessage
+        return [cell.value for cell in hidden[0]["A"]] if hidden else [rule.formula1, rule.formula2]
+
+    clerk.type("subjects", "--add-mark", "Good, mostly", "--add-mark", "1-2")
+    assert allowed("own") == ["Good, mostly", "1-2"]
+    assert allowed("ru5") == ["5", "4", "3", "2"] and allowed("de6") == ["1", "6"]
+    assert allowed("letters")[:4] == ["A+", "A", "A-", "B+"]
+    assert allowed("pass_fail") == ["незачёт", "зачёт"]
+    sign(clerk, filled_in(empty(clerk, scale="pass_fail"), {ALENA: "Зачёт", TIHON: "not passed"}))
+    assert clerk.marks("value") == [("7a-01", "pass"), ("7a-02", "fail")]
+
+
+@pytest.mark.slow
+def test_a_mark_of_a_pupil_whose_marks_were_erased_since_is_left_out(clerk: Clerk) -> None:
+    data = filled_in(empty(clerk), BOTH)
+    [slip] = slips_of(clerk, "7a-01")
+    slip.open().ask("erase", {"kinds": ["subject_result"], "period": ""})
+    assert f"0.xlsx row {ALENA_ROW}" in clerk.type("marksheets", "sign", *saved(clerk, data), "--yes").output
+    assert clerk.marks("value") == [("7a-02", "4")]
