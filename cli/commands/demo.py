@@ -396,7 +396,8 @@ def _record_lists(run: DemoRun, agency: str) -> int:
     run.tell(f"{agency}: enrolled {enrolled['enrolled']} pupils, each with a notice to the family")
     records = int(enrolled["recorded"])
     for path in lists:
-        imported = run.pledger(f"import {path} --yes --home {home}")
+        form = " --set kind=subject_result --set columns=exact" if "grades.csv" in Path(path).name else ""
+        imported = run.pledger(f"import {path}{form} --yes --home {home}")
         records += imported["recorded"]
         run.tell(f"{agency}: imported {imported['recorded']} of {imported['kind']} from {Path(path).name}")
     return records

@@ -5,6 +5,7 @@ That module is loaded only when the command runs. So the help and errors in the 
 
 from __future__ import annotations
 
+import datetime
 from pathlib import Path
 from typing import Any
 
@@ -30,10 +31,11 @@ from pledger.errors import Usage
 
 @command(
     "import",
-    "pledger import export.xlsx",
+    "pledger import export.xlsx --set kind=subject_result --set columns=exact",
     "pledger import export.xlsx --dry-run --save-reading export.json",
     "pledger import export.xlsx --reading export.json --set term=t1 --yes",
-    "pledger import class.csv --notice-file notice.pdf --shown-on 2026-09-01",
+    "pledger import class.csv --notice-file notice.pdf --shown-on 2026-09-01 "
+    "--set date=2026-09-01 --set entry_type=new",
 )
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
 @sheet_option
@@ -45,9 +47,11 @@ from pledger.errors import Usage
     metavar="FIELD=VALUE",
     help="An answer about the file; may be repeated. See above.",
 )
-@click.option("--reading", type=FILE, help="Read the file as --save-reading has written it, and ask nothing.")
 @click.option(
-    "--save-reading", type=FILE, help="Write how the file was read, for files with the same headers."
+    "--reading", type=FILE, help="Map the columns as --save-reading has written it, and ask nothing."
+)
+@click.option(
+    "--save-reading", type=FILE, help="Write the mapping of the columns, for files with the same header."
 )
 @click.option("--notice-file", type=FILE, help="For a class list: the notice that the families were shown.")
 @click.option("--notice-hash", type=HEX32, help="The SHA-256 of the notice, instead of its file.")
@@ -60,6 +64,7 @@ from pledger.errors import Usage
 @click.option(
     "--source", default="", metavar="NAME", help="For a feed: the name of this export, the same in each run."
 )
+@click.option("--until", type=ISO_DATE, help="For a feed: the last day on which it signs.")
 @click.option(
     "--corrections",
     type=click.IntRange(min=1),
@@ -77,37 +82,41 @@ def import_command(
     passphrase_file: Path | None,
     unattended: bool,
     source: str,
+    until: datetime.date | None,
     corrections: int | None,
     **typed: Any,
 ) -> None:
     """Record a file as the school's program saved it: marks, awards, attendance, courses, or a class list.
 
-    The command prints how it understands the file, asks what the file does not say, and then whether to sign.
-    Pupils are found by their names or local ids in the class register. What is recorded already is left
-    alone, so a file may be imported twice. Without a terminal, answers come from --set or --reading, and
-    --yes must be given.
+    You say what to record and what each column is; all other columns are ignored. Nothing is taken from a
+    title. The command shows this form once, prints the options that repeat it, and asks whether to sign. The
+    columns are remembered for files with exactly the same header. A file that has only pledger's own field
+    names, and all values, needs no answer. What is recorded already is left alone, so a file may be imported
+    twice. Without a terminal, answers come from --set or --reading, and --yes must be given.
 
-    FILE is XLSX, XLS, ODS, CSV or a saved web page. Of marks only the final marks are taken, and nothing that
-    is hidden or struck out. The exit code is 3 if the file has nothing to record.
+    FILE is XLSX, XLS, ODS, CSV or a saved web page. Nothing is taken that is hidden or struck out. The exit
+    code is 3 if the file has nothing to record.
 
-    --set corrects any part of the reading. For the file: kind=enrolment, term=q1, or any other field. For a
-    sheet: header=4-5, first=6, last=30, names=B,C, marks=D-F, turned=yes, split=12, hidden=yes, table=-. For
-    a column, a row or a word: column:C=class, term:D=q2, line:12=-, pupil:12=7a-01, value:2+=2. Write 2!
-    before a place in the second sheet: term:2!=q3, column:2!C=-. The answer - leaves something out.
+    --set fills in the form. For the file: kind=enrolment, term=q1, or any other field; columns=exact accepts
+    the columns whose headers match exactly. For a sheet: names=B,C, marks=D-F, first=6, last=30, header=4-5,
+    headings=class, turned=yes, split=12, hidden=yes, table=-. For a column, a row or a word: column:C=class,
+    term:D=q2, order:E=day, line:12=-, pupil:12=7a-01, value:2+=2, class_level:7a=7. Write 2! before a place
+    in the second sheet: term:2!=q3, column:2!C=-. The answer - leaves something out.
 
     With --unattended and --source, a key with the role feed signs what is new or changed since its last run,
     and leaves all else to the clerk's office. FILE is a table with --reading, or else JSON Lines; - is
-    standard input. The exit code is 6 if FILE is empty or unreadable.
+    standard input. A school year, term or day in --set needs --until. The exit code is 6 if FILE is empty or
+    unreadable, or after that day.
     """
     from cli.terminal import feed_run, import_dialog, prompts
 
     options = import_dialog.ImportOptions(**typed)
     if unattended:
-        export = feed_run.take_source(options, source)
+        export = feed_run.take_source(options, source, until)
         with prompts.open_session(home, passphrase_file, exchanges=False) as session:
-            feed_run.run_and_report(session, export, corrections, dry_run=options.dry_run)
-    elif source or corrections:
-        raise Usage("--source and --corrections are for a feed: add --unattended")
+            feed_run.run_and_report(session, export, options, corrections)
+    elif source or until or corrections:
+        raise Usage("--source, --until and --corrections are for a feed: add --unattended")
     else:
         with prompts.open_session(home, passphrase_file) as session:
             import_dialog.import_file(session, options)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import datetime
 import re
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 from cli.terminal import output
 from cli.terminal.answer import Part
-from cli.terminal.import_dialog import ImportOptions, read_input, read_saved
+from cli.terminal.import_dialog import ImportOptions, parse_answers, read_input, read_saved
 from cli.terminal.results import answer_of
 from ledger.errors import StoreError
 from pledger.errors import Usage
@@ -22,7 +24,6 @@ from pledger.workspace.sync.session import Session
 _SOURCE_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
 _FOR_PEOPLE = (
     "sheet",
-    "assignments",
     "save_reading",
     "notice_hash",
     "notice_file",
@@ -33,26 +34,33 @@ _FOR_PEOPLE = (
 )
 
 
-def take_source(options: ImportOptions, name: str) -> FeedSource:
+def take_source(options: ImportOptions, name: str, last_day: datetime.date | None) -> FeedSource:
     """Read the source that the options name. The caller has not locked the workspace yet: a pipe may be
     slow."""
     if not _SOURCE_NAME.fullmatch(name):
         raise Usage("--unattended needs --source NAME, of up to 40 small Latin letters, digits and dashes")
-    if any(getattr(options, option) for option in _FOR_PEOPLE):
+    if any(getattr(options, option) for option in _FOR_PEOPLE) or (
+        options.assignments and not options.reading
+    ):
         raise Usage(
-            "--unattended takes all answers from --reading, and needs the node: leave out the other options"
+            "--unattended takes --reading with --set, and needs the node: leave out the other options"
         )
-    reading = read_saved(options.reading) if options.reading else None
+    mapping = read_saved(options.reading) if options.reading else None
     try:
         data = read_input(options.file)
     except StoreError as error:
         output.remark(str(error))
         data = b""  # so that the office learns of it, as of an empty source
-    return FeedSource(name=name, data=data, reading=reading, encoding=options.encoding or "")
+    return FeedSource(
+        name=name, data=data, mapping=mapping, last_day=last_day, encoding=options.encoding or ""
+    )
 
 
-def run_and_report(session: Session, source: FeedSource, confirmed: int | None, *, dry_run: bool) -> None:
+def run_and_report(
+    session: Session, source: FeedSource, options: ImportOptions, confirmed: int | None
+) -> None:
     """Run the feed, print the report, and end the command."""
+    source, dry_run = replace(source, form=parse_answers(session, options.assignments, ())), options.dry_run
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]
     code = output.REFUSED if run.is_held else output.INCOMPLETE if run.cases else output.DONE
@@ -97,9 +105,10 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
         yield say("Cases that wait for the clerk in the office: {cases}.", len(run.cases))
     if run.is_held:
         yield say(
-            "This would correct {changed} of {live} records. Confirm that in the office, or add "
-            "--corrections {changed}.",
+            "This would correct {changed} of {live} records, after {recent} in the last 30 days. Confirm "
+            "that in the office, or add --corrections {changed}.",
             changed=run.changed,
+            recent=run.recent,
             live=run.live,
         )
     if dry_run or not (run.added.entries or run.corrected.entries):

@@ -1,11 +1,12 @@
-"""Imports a file in the terminal: asks for missing facts, shows the records, and signs them."""
+"""Imports a file in the terminal: shows the form, then the records, and signs them."""
 
 from __future__ import annotations
 
 import datetime
 import re
+import shlex
 import sys
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from cli.terminal import output
 from cli.terminal.advice import cell_problem
 from cli.terminal.answer import Answer
 from cli.terminal.differences import correct_and_report, difference_parts
-from cli.terminal.import_report import key_text, reading_parts, refusal_text
+from cli.terminal.import_report import reading_parts, refusal_text, table_parts
 from cli.terminal.marksheets import sign_returned
 from cli.terminal.options import (
     take_assignments,
@@ -34,31 +35,35 @@ from pledger.i18n import say, translated
 from pledger.imports.grid import number_of
 from pledger.imports.questions import (
     CLASS_LIST,
+    EXACT,
     ROWS,
+    SUBJECT,
     VALUE,
     YES,
     Answers,
     Key,
     Question,
-    SchoolData,
     UnsurePupil,
+    meanings_of,
 )
 from pledger.imports.reader import FILE_BYTES_MAX, FileSheets, read_bytes
-from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_saved, saved_reading
+from pledger.imports.saved import PERIOD, SavedMapping, find_saved, format_saved, mapping_of, parse_saved
+from pledger.imports.sheet import Sheet
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 from pledger.workspace.importing.marksheets import is_marksheet
-from pledger.workspace.importing.memory import read_import_memory
 from pledger.workspace.importing.preview import ImportedFile, Preview, preview_file, school_of, sign
-from pledger.workspace.importing.questions import answer_to, asked_of, listed, worded
+from pledger.workspace.importing.questions import answer_to, field_keys, key_text, listed, worded
 from pledger.workspace.pupils.enrolment import ShownNotice
 from pledger.workspace.recording.plan import refuse_plan
 from pledger.workspace.sync.session import Session
 
 ROWS_SHOWN = 5
-CHOICES_LISTED_MAX = 12
+CHOICES_LISTED_MAX = 13
 """Most answers that a question lists without a terminal: all terms and scales, but not all subjects."""
 READING_BYTES_MAX = 256 * 1024
+_OF_COLUMNS = ("column", "columns", "names", "marks")
+"""Options that map columns. With any of them, a remembered mapping is not used."""
 _PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
 """A table, a column, a row, a cell, or a word in a column, as the keys of answers name them."""
 
@@ -80,7 +85,7 @@ class ImportOptions(SigningOptions):
 
 
 def import_file(session: Session, options: ImportOptions) -> None:
-    """Read the file, ask for facts that the file does not state, and sign its records."""
+    """Read the file, have the form filled in, and sign the records."""
     file = ImportedFile(
         name=options.file.name,
         data=read_input(options.file),
@@ -90,18 +95,18 @@ def import_file(session: Session, options: ImportOptions) -> None:
     if not (options.assignments or options.reading or options.sheet) and is_marksheet(session, file):
         sign_returned(session, [file], options)
         return
-    school = school_of(session, read_import_memory(session.store))
-    saved = read_saved(options.reading) if options.reading else SavedReading()
-    if options.reading and saved.headers != headers_of(file.sheets(), school):
-        raise Usage(
-            "{file} has different headers from the file that {reading} was saved for: import it without "
-            "--reading",
-            options.file,
-            options.reading,
-        )
-    given = _parse_answers(options.assignments, file.sheets(), school)
-    file = file.with_answers({**saved.answers, **_only_sheet(options.sheet, file.sheets()), **given})
-    file, preview = _ask_until_answered(session, options, file)
+    sheets = file.sheets()
+    given = parse_answers(session, options.assignments, sheets.sheets)
+    saved = _saved_answers(session, options.reading, sheets) if options.reading else {}
+    file = replace(file, is_anew=bool(options.reading) or any(name in _OF_COLUMNS for name, _ in given))
+    dialog = _Dialog(
+        session, options, file.with_answers({**saved, **_only_sheet(options.sheet, sheets), **given})
+    )
+    if output.is_attended() and not (options.yes or options.reading):
+        dialog.fill_in()
+    file, preview = dialog.file, dialog.preview
+    if preview.reading.refused:
+        raise Usage("--set {refusal}", refusal_text(preview.reading.refused, preview.reading.answers))
     if preview.is_unchanged_download:
         nothing = say("There is nothing to add: nothing was signed.")
         value = {"file": str(options.file), "records": 0, "is_unchanged_download": True}
@@ -110,81 +115,210 @@ def import_file(session: Session, options: ImportOptions) -> None:
     _check_used(given, preview)
     output.remark(*preview.remarks)
     if options.save_reading:
-        saved = saved_reading(preview.reading, preview.headers, file.answers)
-        create_file(options.save_reading, format_saved(saved))
-        output.remark(say("{path}: how the file was read", options.save_reading))
+        _save_mapping(options.save_reading, file, preview)
+    if preview.reading.kind == CLASS_LIST and file.notice is None:
+        raise Usage(
+            "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
+            "--shown-on DATE",
+            options.file.name,
+        )
     if options.correct:
         correct_and_report(session, preview.differences, options)
     else:
         _sign_and_report(session, options, file, preview)
 
 
+def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
+    """Return the answers in a saved reading. Periods and subjects saved by 0.1.0 do not count."""
+    mapping = read_saved(path)
+    if (saved := find_saved([mapping], file, school_of(session))) is None:
+        raise Usage(
+            "{file} has different headers from the file that {reading} was saved for: import it without "
+            "--reading",
+            file.name,
+            path,
+        )
+    fixed = {
+        key: value
+        for key, value in mapping.answers.items()
+        if mapping.is_old and key[0] in (*PERIOD, SUBJECT)
+    }
+    if fixed:
+        output.remark(
+            say(
+                "Period and subject in {path} are not used. If they are right, add {options}",
+                path,
+                _options(fixed),
+            )
+        )
+    return {key: value for key, value in saved.answers.items() if key not in fixed}
+
+
+def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
+    """Write the mapping of a file, and name the options that it does not contain."""
+    reading = preview.reading
+    if not (reading.kind and reading.mapped):
+        output.remark(say("{path} is not written: say first what to record, and what the columns are.", path))
+        return
+    saved = mapping_of(reading, file.sheets(), preview.school)
+    create_file(path, format_saved(saved))
+    output.remark(say("{path}: the mapping of the columns", path))
+    if rest := {
+        key: value
+        for key, value in file.answers.items()
+        if key not in saved.answers and key[0] not in _OF_COLUMNS
+    }:
+        output.remark(say("Not saved, because the next file may differ: {options}", _options(rest)))
+
+
+def _options(answers: Answers) -> str:
+    """Return the options that give these answers."""
+    return " ".join(
+        f"--set {shlex.quote(f'{key_text(key)}={value}')}" for key, value in answers.items() if value
+    )
+
+
 def _check_used(given: Answers, preview: Preview) -> None:
-    """Raise `Usage` for an option that has changed nothing, unless an open question may be the cause."""
+    """Raise `Usage` for an option that has changed no record, unless an open question may be the cause."""
     reading = preview.reading
     unused = [key for key in given if key in reading.unused and given[key] and key[0] != "enrol"]
-    if unused and not reading.questions:
+    if unused and reading.rows and not reading.questions:
         why = Sentence("nothing in this file needs or has this: leave the option out")
         raise Usage("--set {refusal}", refusal_text(dict.fromkeys(unused, why), given))
 
 
-def _ask_until_answered(
-    session: Session, options: ImportOptions, file: ImportedFile
-) -> tuple[ImportedFile, Preview]:
-    """Ask the open questions until there are none, or the clerk has no more answers.
+class _Dialog:
+    """Holds a file with its answers and its preview, and asks a person for the rest of the form."""
 
-    Return the file with the answers, and its preview. Without a terminal nothing is asked.
-    """
-    is_asking = output.is_attended() and not (options.yes or options.reading)
-    skipped, typed = set[Key](), dict[Key, str]()
-    while True:
-        preview = preview_file(
-            session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
+    def __init__(self, session: Session, options: ImportOptions, file: ImportedFile) -> None:
+        self._session, self._options, self._seen = session, options, set[Key]()
+        self.file, self.preview = file, self._read(file)
+
+    def fill_in(self) -> None:
+        """Ask for each part of the form once, and print the options that repeat the answers."""
+        before = self.file.answers
+        if self.preview.reading.refused:
+            return
+        try:
+            if self.preview.reading.questions:
+                self._ask_form()
+            while questions := [
+                asked for asked in self.preview.reading.questions if asked.key not in self._seen
+            ]:
+                self._ask(questions)
+            self._take(dict(self._ask_pupils()))
+        finally:
+            if said := {
+                key: value for key, value in self.file.answers.items() if value != before.get(key, "")
+            }:
+                output.remark(say("To repeat these answers, add: {options}", _options(said)))
+
+    def _read(self, file: ImportedFile) -> Preview:
+        options = self._options
+        return preview_file(
+            self._session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
         )
-        if refused := preview.reading.refused:
-            if not refused.keys() <= typed.keys():
-                raise Usage("--set {refusal}", refusal_text(refused, file.answers))
-            output.remark(refusal_text(refused, file.answers))
-            file = file.with_answers(dict.fromkeys(refused, ""))
-            continue
-        if preview.reading.kind == CLASS_LIST and file.notice is None:
-            raise Usage(
-                "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
-                "--shown-on DATE",
-                options.file.name,
-            )
-        typed = dict(_ask(preview, skipped)) if is_asking else {}
-        if not typed:
-            return file, preview
-        skipped.update(key for key, answer in typed.items() if not answer)
-        file = file.with_answers(typed)
 
+    def _take(self, answers: Answers) -> None:
+        """Read the file with further answers. Those that cannot hold are named and asked again."""
+        said = {key: value for key, value in answers.items() if value}
+        preview = self._read(self.file.with_answers(said)) if said else self.preview
+        refused = preview.reading.refused
+        if not refused:
+            self.file, self.preview = self.file.with_answers(said), preview
+        elif refused.keys().isdisjoint(said):
+            raise Usage("--set {refusal}", refusal_text(refused, preview.reading.answers))
+        else:
+            output.remark(refusal_text(refused, preview.reading.answers))
+            self._seen -= refused.keys()
+            self._take({key: value for key, value in said.items() if key not in refused})
 
-def _ask(preview: Preview, skipped: Set[Key]) -> Iterator[tuple[Key, str]]:
-    """Ask the questions that are not ``skipped``, and yield the answers. Pupils are asked about last."""
-    questions = [
-        asked for asked in asked_of(preview.reading, preview.school) if asked.question.key not in skipped
-    ]
-    if any(asked.question.field in ("kind", "names", "marks", "header", "column") for asked in questions):
-        output.remark_parts(*reading_parts(preview, with_records=False))
-    for asked in questions:
+    def _answer(self, question: Question, meanings: Sequence[str] = ()) -> str:
+        """Ask until the answer is valid or empty. ``meanings`` are the only choices that are offered."""
+        preview = self.preview
+        asked = worded(question, preview.reading, preview.school, preview.today)
+        choices = {value: asked.choices[value] for value in meanings or asked.choices}
+        self._seen.add(question.key)
         while True:
             try:
-                typed = output.ask_choice(asked.text, asked.choices, is_open=asked.is_open)
-                yield asked.question.key, answer_to(asked, typed, preview.school)
-                break
+                return answer_to(
+                    asked, output.ask_choice(asked.text, choices, is_open=asked.is_open), preview.school
+                )
             except Usage as error:
                 output.remark(str(error))
-    for child in preview.enrolment.children if preview.enrolment and not questions else ():
-        if child.is_open:
-            choices = {YES: say("enrol"), NOTHING: say("do not enrol")}
-            answer = output.ask_choice(f"{child.row.cells['name']}: {child.text}", choices)
-            yield ("enrol", child.row.address), answer or NOTHING
-    for rows in () if questions else preview.reading.unsure:
-        if rows.pupils and rows.key not in skipped and not rows.is_later:
-            choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
-            choices[NOTHING] = say("none of them")
-            yield rows.key, output.ask_choice(_pupil_question(rows), choices, is_open=True)
+
+    def _ask(self, questions: Sequence[Question]) -> None:
+        self._take({question.key: self._answer(question) for question in questions})
+
+    def _ask_form(self) -> None:
+        """Ask what to record, for the columns unless they are known, and for the fields."""
+        is_new = not self.preview.reading.mapped
+        if not self.preview.reading.kind:
+            self._ask([Question("kind")])
+        if not self.preview.reading.kind:
+            return
+        if is_new:
+            self._ask_columns()
+        reading = self.preview.reading
+        keys = field_keys(self.preview.school.kinds[reading.kind])
+        lacking = [question.key for question in reading.questions if question.key in keys]
+        settled = {*reading.mapped, "class", "class_level", "stage"}
+        optional = [key for key in keys if is_new and key[0] not in settled and key not in reading.answers]
+        self._ask([Question(*key) for key in keys if key in (*lacking, *optional)])
+        grids = [table.layout.grid for table in reading.tables if not table.layout.why]
+        skipped = [name for name, about in lacking if (name, about) not in self.file.answers]
+        for grid in grids if len(grids) > 1 else ():
+            self._ask([Question(name, grid.about[0], grid.sheet.name or grid.key) for name in skipped])
+
+    def _ask_columns(self) -> None:
+        """Show the sheet with the suggestions, and then take the columns that a person names."""
+        for table in self.preview.reading.tables:
+            output.remark_parts(*table_parts(table.layout, self.preview.reading))
+        if self.preview.reading.suggested and output.ask_yes(say("Accept the columns whose headers match?")):
+            self._take(self.preview.reading.suggested)
+        prompt = say(
+            "A further column, such as C, or a setting, such as last=30 or headings=class (or nothing)"
+        )
+        while typed := output.ask_line(prompt):
+            try:
+                sheets = self.file.sheets().sheets
+                self._take(
+                    parse_answers(self._session, [typed], sheets)
+                    if "=" in typed
+                    else self._ask_column(_about("column", typed.upper(), sheets))
+                )
+            except Usage as error:
+                output.remark(str(error))
+
+    def _ask_column(self, about: str) -> Answers:
+        """Ask for the meaning of a column, and for the subject and the term of its marks."""
+        reading = self.preview.reading
+        titles = {column.about: column.title for table in reading.tables for column in table.layout.columns}
+        if about not in titles:
+            raise Usage("this table has no values there")
+        meanings = (NOTHING, *meanings_of(self.preview.school.kinds[reading.kind]))
+        said = {("column", about): self._answer(Question("column", about, titles[about]), meanings)}
+        if said["column", about] == VALUE:
+            output.remark(say("Answer only if it differs from column to column."))
+            said |= {
+                (name, about): self._answer(Question(name, about, titles[about]))
+                for name in (SUBJECT, "term")
+            }
+            self._seen -= said.keys()
+        return said
+
+    def _ask_pupils(self) -> Iterator[tuple[Key, str]]:
+        preview = self.preview
+        for child in preview.enrolment.children if preview.enrolment else ():
+            if child.is_open:
+                choices = {YES: say("enrol"), NOTHING: say("do not enrol")}
+                answer = output.ask_choice(f"{child.row.cells['name']}: {child.text}", choices)
+                yield ("enrol", child.row.address), answer or NOTHING
+        for rows in preview.reading.unsure:
+            if rows.pupils and not rows.is_later:
+                choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
+                choices[NOTHING] = say("none of them")
+                yield rows.key, output.ask_choice(_pupil_question(rows), choices, is_open=True)
 
 
 def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
@@ -246,10 +380,20 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
 def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
     """Yield each open question as a problem, with the option that answers the question."""
     reading = preview.reading
-    for asked in asked_of(reading, preview.school):
-        question = asked.question
-        name = key_text(question.key)
-        text = say('{question} Add --set "{name}=..."', asked.text, name)
+    if reading.suggested and any(
+        question.field in ("kind", "names", "marks") for question in reading.questions
+    ):
+        text = say(
+            "Add --set columns={answer} to accept the columns whose headers match: {options}",
+            EXACT,
+            _options(reading.suggested),
+        )
+        yield CellProblem(file=file, column="columns", text=text)
+    for question in reading.questions:
+        asked, name = worded(question, reading, preview.school, preview.today), key_text(question.key)
+        text = say(
+            '{question} Add --set "{name}=..."', asked.text + ("" if asked.text[-1] in ".?" else "."), name
+        )
         if 0 < len(asked.choices) <= CHOICES_LISTED_MAX:
             text = f"{text} ({listed(asked.choices)})"
         yield CellProblem(file=file, column=question.field, text=text)
@@ -275,28 +419,29 @@ def _pupil_question(unsure: UnsurePupil) -> str:
     return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
 
 
-def _parse_answers(assignments: Sequence[str], file: FileSheets, school: SchoolData) -> dict[Key, str]:
+def parse_answers(session: Session, assignments: Sequence[str], sheets: Sequence[Sheet]) -> dict[Key, str]:
     """Parse the ``--set FIELD=VALUE`` options into answers. Raises `Usage` for a wrong field or value."""
-    answers = {}
+    answers, school, today = {}, school_of(session), session.now().date()
     for name, typed in take_assignments(assignments).items():
         field_name, _, about = name.partition(":")
-        question = Question(field_name, about if field_name == "enrol" else _about(field_name, about, file))
+        question = Question(field_name, about if field_name == "enrol" else _about(field_name, about, sheets))
         try:
-            answers[question.key] = answer_to(worded(question, None, school), typed, school)
+            answers[question.key] = answer_to(worded(question, None, school, today), typed, school)
         except Usage as error:
             raise Usage("--set {name}={text}: {why}", name, typed, str(error)) from None
     return answers
 
 
-def _about(name: str, typed: str, file: FileSheets) -> str:
+def _about(name: str, typed: str, sheets: Sequence[Sheet]) -> str:
     """Return the scope of an option's answer. A place may name a sheet; the default is the first sheet.
 
-    A bare ``7`` or ``A`` is a word of the file after ``value:`` and ``rows:``, or if no column has this name.
+    A bare ``7`` or ``A`` is a word of the file after ``value:``, ``rows:`` and ``class_level:``, or if no
+    column has this name.
     """
     match = _PLACE.fullmatch(typed)
     table, is_place, rest = typed.partition("!")
     if is_place:
-        numbers = {sheet.name: str(number) for number, sheet in enumerate(file.sheets, 1)}
+        numbers = {sheet.name: str(number) for number, sheet in enumerate(sheets, 1)}
         table = table if re.fullmatch(r"[0-9.]+", table) else numbers.get(table, table)
     if not typed:
         return ""
@@ -304,8 +449,10 @@ def _about(name: str, typed: str, file: FileSheets) -> str:
         return f"{table}!{plain(rest)}" if is_place else f"1!{plain(typed)}"
     if match is None:
         return plain(typed)
-    is_column = typed.isalpha() and number_of(typed) in file.sheets[0].columns
-    if not (is_place or match[2]) and (name in (VALUE, ROWS) or not (is_column or typed.isdecimal())):
+    is_column = typed.isalpha() and (not sheets or number_of(typed) in sheets[0].columns)
+    if not (is_place or match[2]) and (
+        name in (VALUE, ROWS, "class_level") or not (is_column or typed.isdecimal())
+    ):
         return plain(typed)
     word = f":{plain(match[2])}" if match[2] else ""
     return f"{table if is_place else 1}!{match[1] or ''}{word}"
@@ -342,7 +489,7 @@ def read_input(path: Path) -> bytes:
     return sys.stdin.buffer.read(FILE_BYTES_MAX + 1) if str(path) == "-" else read_bytes(path)
 
 
-def read_saved(path: Path) -> SavedReading:
+def read_saved(path: Path) -> SavedMapping:
     """Read a file written by ``--save-reading``. Raises `Usage` for any other file."""
     if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
         raise Usage("{path} does not say how to read the file: write it with --save-reading", path)

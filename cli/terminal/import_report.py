@@ -10,10 +10,11 @@ from pledger.i18n import headings, say, translated
 from pledger.imports.account import Account
 from pledger.imports.grid import number_of
 from pledger.imports.layout import Column, Layout
-from pledger.imports.questions import Key
+from pledger.imports.questions import Answers, Key
+from pledger.imports.reading import Reading
 from pledger.spoken import spoken, value_text
 from pledger.workspace.importing.preview import Preview
-from pledger.workspace.importing.questions import meaning_title, title_of
+from pledger.workspace.importing.questions import key_text, meaning_title, title_of
 
 _UNSHOWN = ("org_id", "text_hash", "lang", "channel")
 """Fields that neither the file nor an answer can change."""
@@ -23,18 +24,11 @@ def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
     """Yield the kind, the layout of each table, the account of the rows, and the values to sign."""
     reading = preview.reading
     if reading.kind:
-        yield say("In the file: {kind}", title_of(reading.kind))
+        yield say("To record: {kind}", title_of(reading.kind))
+    if preview.is_remembered:
+        yield say("The columns are read as you chose for an earlier file.")
     for layout in (table.layout for table in reading.tables):
-        if len(reading.tables) > 1:
-            yield f"{layout.grid.about[0]} {layout.grid.sheet.name}"
-        if layout.why:
-            yield say("not taken: {why}", translated(layout.why))
-            continue
-        yield rows_text(layout)
-        for name, fact in layout.facts.items():
-            yield f"{spoken('label', name)}: {value_text(name, fact.value, {})} ({translated(fact.source)})"
-        rows = [[layout.grid.column_name(one.place), one.title, column_text(one)] for one in layout.columns]
-        yield Table(columns=headings(["column", "header", "meaning"]), rows=rows)
+        yield from table_parts(layout, reading)
     yield translated(preview.account.summary)
     yield from (f"  {line}" for line in left_out_lines(preview.account))
     if preview.values:
@@ -43,20 +37,58 @@ def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
         yield from [records_table(preview)] if with_records else []
 
 
+def table_parts(layout: Layout, reading: Reading) -> Iterator[Part]:
+    """Yield a table's title as it is written, and each column with its header, first cell and meaning."""
+    grid = layout.grid
+    if len(reading.tables) > 1:
+        yield f"{grid.about[0]} {grid.sheet.name}"
+    if layout.why:
+        yield say("not taken: {why}", translated(layout.why))
+        return
+    yield from (f"«{title}»" for title in titles_of(layout))
+    yield rows_text(layout)
+    first = next(iter(layout.lines.rows), 0)
+    rows = [
+        [
+            grid.column_name(column.place),
+            column.title,
+            grid.text(first, column.place),
+            column_text(column, reading.suggested),
+        ]
+        for column in layout.columns
+    ]
+    if layout.like == grid.key:
+        yield Table(columns=headings(["column", "header", "value", "meaning"]), rows=rows)
+
+
+def titles_of(layout: Layout) -> list[str]:
+    """Return the rows above a table's header. A person reads them; the program does not."""
+    top = min(layout.header, default=0)
+    return [" ".join(layout.grid.texts(row)) for row in layout.grid.rows if row < top]
+
+
 def rows_text(layout: Layout) -> str:
     """Return where the header and the pupils of a table are."""
     grid, lines = layout.grid, layout.lines
     ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
-    header = ", ".join(map(grid.row_name, lines.header))
+    header = ", ".join(map(grid.row_name, layout.header))
     return say("Header: {header}. Pupils: {rows}.", header or "–", "–".join(ends) or "–")
 
 
-def column_text(column: Column) -> str:
-    """Return how the import uses a column: the meaning and facts, or the reason for skipping it."""
-    if not column.meaning:
-        return say("asked about") if column.is_asked else say("not taken: {why}", translated(column.why))
-    facts = (value_text(name, text, {}) for name, text in column.facts.items())
-    return ", ".join([meaning_title(column.meaning), *facts])
+def column_text(column: Column, suggested: Answers) -> str:
+    """Return the meaning and the facts of a column, or else its suggestion."""
+    if column.why:
+        return say("not taken: {why}", translated(column.why))
+    if column.meaning:
+        return _meaning_text({"column": column.meaning, **column.facts})
+    said = {name: value for (name, about), value in suggested.items() if about == column.about}
+    return say("suggested: {meaning}", _meaning_text(said)) if said else say("ignored")
+
+
+def _meaning_text(said: Mapping[str, str]) -> str:
+    return ", ".join(
+        meaning_title(text) if name == "column" else value_text(name, text, {}) for name, text in said.items()
+    )
 
 
 def left_out_lines(account: Account) -> Iterator[str]:
@@ -106,11 +138,6 @@ def records_table(preview: Preview) -> Table:
         for draft in drafts
     ]
     return Table(columns=["", *(spoken("label", name) for name in ("local_id", "name", *names))], rows=rows)
-
-
-def key_text(key: Key) -> str:
-    """Return the key of an answer as the option ``--set`` has it."""
-    return ":".join(filter(None, key))
 
 
 def refusal_text(refused: Mapping[Key, str], answers: Mapping[Key, str]) -> str:

@@ -104,6 +104,11 @@ def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:
     return remaining
 
 
+def is_patronymic(text: str) -> bool:
+    """Return whether a text has the form of a patronymic."""
+    return _PATRONYMIC.fullmatch(plain_name(text)) is not None
+
+
 def _is_patronymic(words: Sequence[str]) -> bool:
     """Return whether the words are a patronymic, or there are no words."""
     return not words or _PATRONYMIC.fullmatch(" ".join(words)) is not None

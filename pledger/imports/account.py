@@ -1,4 +1,4 @@
-"""Counts what becomes of the rows and columns of a file: each is taken, asked about, or left out."""
+"""Counts what becomes of the rows of a file: each is taken, asked about, or left out."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ledger.sentence import Sentence, joined
 from pledger.errors import CellProblem, ListRefused
-from pledger.imports.records import TableReading
+from pledger.imports.reading import TableReading
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,7 +24,7 @@ class TableAccount:
     cells_left_out: Mapping[str, Sequence[str]]
     """Reason to single cells with marks in rows that are taken."""
     is_complete: bool
-    """Whether every row and every column has exactly one fate."""
+    """Whether every row has exactly one fate."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,10 +57,8 @@ class Account:
         )
 
     def check(self) -> None:
-        """Raise `ListRefused` unless every row and column is accounted for. That would be a fault of ours."""
-        text = Sentence(
-            "the program has lost track of a row or column, so nothing is signed: please report this"
-        )
+        """Raise `ListRefused` unless every row is accounted for. That would be a fault of ours."""
+        text = Sentence("the program has lost track of a row, so nothing is signed: please report this")
         if wrong := [table for table in self.tables if not table.is_complete]:
             raise ListRefused([CellProblem(file=table.file, text=text) for table in wrong])
 
@@ -101,7 +99,6 @@ def _table_account(
     left_out = dict[str, list[str]]()
     for row, why in sorted(reasons.items()):
         left_out.setdefault(why, []).append(grid.row_name(row))
-    columns = [column.place for column in table.layout.columns if not column.is_open]
     return TableAccount(
         file=grid.file,
         size=len(grid.rows),
@@ -109,7 +106,5 @@ def _table_account(
         asked=[grid.row_name(row) for row in sorted(asked)],
         left_out=left_out,
         cells_left_out=cells,
-        is_complete=sorted([*taken, *asked, *reasons]) == grid.rows
-        and columns == grid.columns
-        and all(reasons.values()),
+        is_complete=sorted([*taken, *asked, *reasons]) == grid.rows and all(reasons.values()),
     )

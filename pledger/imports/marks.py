@@ -7,13 +7,12 @@ the scale, so 7 is not a mark of the scale from 2 to 5.
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ledger.schema.record_types import Kind
-from pledger.imports.words import NO_MARK, plain
+from pledger.imports.words import plain
 
 RUSSIAN = "ru5"
 """The only scale whose marks are also written in words."""
@@ -30,18 +29,11 @@ _PASSED = {
     **dict.fromkeys(("зач", "зач.", "зачет", "зачтено", "pass", "passed"), "pass"),
     **dict.fromkeys(("незач", "незач.", "незачет", "не зачтено", "fail", "failed"), "fail"),
 }
-_TASKS = re.compile(r"(?:[1-9нбу][+-]?[/ ,]?){1,6}")
-"""Marks of single lessons, such as ``4/5`` or ``Н 4``."""
-_SHARE = 0.75
-"""Share of the marks in a column that must be in a scale. The other marks are typing errors and are shown to
-the user."""
-_LEAST_TOP: Mapping[str, float] = {"pt100": 20, "pt20": 10, "pt10": 5, "gb9": 6}
-"""The best mark of a class is higher than this number in each scale: if the best mark is 8, the scale does
-not go to 100."""
-
-CellLook: TypeAlias = Literal["mark", "tasks", "none", "text", ""]
-"""What a cell looks like: a mark, marks of single tasks such as ``4/5``, a sign that there is no mark, other
-text, or empty."""
+_NO_MARK = re.compile(
+    r"|н|нб|н/б|н/я|б|у|уп|п|о|оп|н/а|на|осв(?:об)?\.?|x|х|ex|n/a|na|abs\.?|disp\.?"
+    r"|n\.? ?not|zw\.?|nkl\.?|nt|nn|в/к|-+|–|—|\.|exc|inc|absent|excused"
+    r"|отсутствовала?|освобожден[ао]?|не ?аттестован[ао]?|н/?атт\.?|зв\.?"
+)
 
 
 class Mark(NamedTuple):
@@ -69,16 +61,9 @@ def mark_of(text: str) -> Mark | None:
 
 
 @lru_cache(maxsize=65536)
-def look_of_mark(text: str) -> CellLook:
-    """Classify a cell: "mark", "none" (sign for no mark), "tasks" (marks of lessons), "text", "" (empty)."""
-    if not text:
-        return ""
-    if mark_of(text):
-        return "mark"
-    plain_text = plain(text)
-    if NO_MARK.fullmatch(plain_text):
-        return "none"
-    return "tasks" if _TASKS.fullmatch(plain_text) else "text"
+def is_no_mark(text: str) -> bool:
+    """Return whether a cell is empty, or has a sign in place of a missing mark."""
+    return _NO_MARK.fullmatch(plain(text)) is not None
 
 
 class Scales:
@@ -86,7 +71,6 @@ class Scales:
 
     def __init__(self, kind: Kind) -> None:
         """Read the grading scales and their allowed values from the schema of ``kind``."""
-        self.names: tuple[str, ...] = tuple(kind.schema["properties"]["scale"]["enum"])
         self._values: dict[str, Mapping[str, Any]] = {}
         for rule in kind.schema["allOf"]:
             if scales := rule["if"]["properties"].get("scale"):
@@ -107,21 +91,3 @@ class Scales:
         """Return the marks of a scale; an empty sequence if the scale is a range of numbers."""
         values: Sequence[str] = self._values[scale].get("enum", ())
         return values
-
-    def possible(self, texts: Counter[str], share: float = _SHARE) -> list[str]:
-        """Return the scales that contain at least this share of the marks; ``texts`` counts the cells."""
-        marks = [(mark, count) for text, count in texts.items() if (mark := mark_of(text))]
-        size = sum(count for _, count in marks)
-        return [
-            scale
-            for scale in self.names
-            if marks and sum(count for mark, count in marks if self.holds(scale, mark)) >= share * size
-        ]
-
-    def likely(self, texts: Counter[str]) -> list[str]:
-        """Return the `possible` scales without those for which the best mark in the column is too low."""
-        numbers = [
-            float(mark.value) for text in texts if (mark := mark_of(text)) and mark.value[0].isdecimal()
-        ]
-        best = max(numbers, default=0)
-        return [scale for scale in self.possible(texts) if best > _LEAST_TOP.get(scale, -1)]

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from ledger.sentence import Sentence
 from pledger.drafts.names import KnownPupil, is_called, loose
-from pledger.imports.layout import Layout
-from pledger.imports.questions import LATER, Dialogue, SchoolData, UnsurePupil
+from pledger.imports.grid import Grid
+from pledger.imports.questions import LATER, Form, SchoolData, UnsurePupil
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 
@@ -34,10 +34,19 @@ class PupilChooser:
     """Matches the rows of a table to the pupils of the class register."""
 
     def __init__(
-        self, layout: Layout, mentions: Mapping[int, Mention], school: SchoolData, dialogue: Dialogue
+        self,
+        grid: Grid,
+        mentions: Mapping[int, Mention],
+        school: SchoolData,
+        form: Form,
+        *,
+        has_schools: bool,
     ) -> None:
-        """Look up each mention in the class register. ``mentions`` has the rows that need a pupil."""
-        self._layout, self._mentions, self._school, self._dialogue = layout, mentions, school, dialogue
+        """Look up each mention in the class register. ``mentions`` has the rows that need a pupil.
+
+        ``has_schools`` is set if a column has sorted out the rows of other schools.
+        """
+        self._grid, self._mentions, self._school, self._form = grid, mentions, school, form
         by_id = school.pupils.by_id
         self._found = {
             mention: (by_id[mention.local_id],)
@@ -47,7 +56,7 @@ class PupilChooser:
         }
         self._sure = {mention: pupils[0] for mention, pupils in self._found.items() if len(pupils) == 1}
         is_mostly_unknown = 2 * sum(map(bool, self._found.values())) < len(self._found)
-        self._is_mixed = is_mostly_unknown and not layout.having("school", "org_id")
+        self._is_mixed = is_mostly_unknown and not has_schools
 
     def choose(
         self, facts: Mapping[int, object], *, needs_notice: bool
@@ -57,18 +66,19 @@ class PupilChooser:
         ``facts`` is equal for rows about the same thing: two rows with equal facts and the same name may be
         two children. ``needs_notice`` is set if the records of a pupil who has left need a confirmation.
         """
-        grid, main_class = self._layout.grid, self._main_class()
+        grid, main_class = self._grid, self._main_class()
         decided = {mention: self._narrow(mention, main_class, needs_notice) for mention in self._found}
         counts = Counter((decided[mention][0], facts[row]) for row, mention in self._mentions.items())
         sizes, several = Counter(self._mentions.values()), self._written_differently()
         chosen, unsure = dict[int, str](), dict[str, UnsurePupil]()
+        is_answered = any(name == "pupil" for name, _ in self._form.answers)
         for row, mention in self._mentions.items():
             pupils, why = decided[mention]
             is_by_id = mention.local_id in self._school.pupils.by_id
             is_twice = bool(pupils) and not is_by_id and counts[pupils, facts[row]] > 1
             if not why and (is_twice or pupils[0].local_id in several):
                 why = Sentence("is listed twice: are these two children?")
-            if not why and not self._dialogue.answers:
+            if not why and not is_answered:
                 chosen[row] = pupils[0].local_id
                 continue
             name = mention.name or mention.local_id
@@ -77,7 +87,7 @@ class PupilChooser:
                 f"{grid.key}!{plain(name)}",
                 f"{grid.key}!{plain(f'{name} {mention.class_name}')}",
             ]
-            answer = self._answer(abouts) or ("" if pupils else self._dialogue.answer("pupil", *grid.about))
+            answer = self._answer(abouts) or ("" if pupils else self._form.answer("pupil", *grid.about))
             if answer not in ("", LATER) or not why:
                 chosen[row] = answer if answer not in ("", LATER) else pupils[0].local_id
                 continue
@@ -98,11 +108,11 @@ class PupilChooser:
 
     def _answer(self, abouts: Sequence[str]) -> str:
         """Return a person's answer about a row; refuse a local id that nobody has."""
-        answer = self._dialogue.answer("pupil", *abouts)
+        answer = self._form.answer("pupil", *abouts)
         if pupil := self._school.pupils.by_id.get(answer):
             return pupil.local_id
         if answer not in ("", NOTHING, LATER):
-            self._dialogue.refuse("pupil", abouts, Sentence("no pupil has this local id"))
+            self._form.refuse("pupil", abouts, Sentence("no pupil has this local id"))
             return ""
         return answer
 

@@ -1,83 +1,166 @@
-"""Saves how a file was read, so that further files with the same headers are read without a person."""
+"""Saves the mapping of a file, for further files with exactly the same header.
+
+A saved mapping says what the columns and their words mean. It has no school year, no term, and no subject
+for a header that names none: the next file may be about another. It names no pupil and no single row.
+"""
 
 from __future__ import annotations
 
 import hashlib
 import json
 import re
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 
-from pledger.imports.grid import Grid
-from pledger.imports.lines import read_lines
-from pledger.imports.questions import WORDING, Answers, Dialogue, Key, SchoolData
+from pledger.imports import words
+from pledger.imports.layout import Column
+from pledger.imports.questions import ROWS, SUBJECT, VALUE, Answers, Form, Key, SchoolData
 from pledger.imports.reader import FileSheets
-from pledger.imports.reading import Reading
+from pledger.imports.reading import Reading, read_file
+from pledger.imports.tables import tables_of
+from pledger.imports.words import plain
 
-_TOP = range(1, 100)
-"""The rows in which the header is searched."""
-_OF_ROWS = ("pupil", "enrol", "mark", "line", "last", "name")
-"""Answers that hold only for the rows of one file."""
+PERIOD = ("school_year", "term", "date")
+"""The fields that say when something was."""
+_FORMAT = 2
+"""Release 0.1.0 wrote no number."""
+_OF_TABLES = ("turned", "split", "header")
+_OF_FILES = (*_OF_TABLES, "kind", "scale", "counted_in", "names", "headings", "school", "formulas", "short")
+"""Answers about a sheet or the file that say how the school's program writes it."""
+_OF_WORDS = (ROWS, VALUE, SUBJECT, "term", "scale", "class_level", "level", "result_type")
+"""The part of the table of values that holds in the next file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SavedReading:
-    """The layout of a file as answers. It names no pupil and no single row."""
+class SavedMapping:
+    """The answers that hold for all files with one header."""
 
-    headers: str = ""
+    headers: str
     """The `headers_of` the file."""
-    answers: Answers = field(default_factory=dict)
+    lines: tuple[tuple[str, str, str], ...]
+    """Each answer as setting, scope and value."""
+    is_old: bool = False
+    """Whether release 0.1.0 has saved it, with all fields that were filled in then."""
+
+    @property
+    def answers(self) -> dict[Key, str]:
+        """The answers by their keys."""
+        return {(name, about): value for name, about, value in self.lines}
 
 
-def headers_of(file: FileSheets, school: SchoolData) -> str:
-    """Return a digest of the headers that are guessed in a file, whatever a person answers.
+def headers_of(file: FileSheets, school: SchoolData, answers: Answers) -> str:
+    """Return a digest of the exact headers in a file; "" if it has none."""
+    tables, firsts = list(tables_of(file, school, Form(answers))), dict[str, str]()
+    for table in tables:
+        firsts.setdefault(json.dumps([*table.headers.items()]), table.grid.key)
+    return _digest(firsts) if any(table.header for table in tables) else ""
 
-    Digits are ignored, so a new date makes no difference. Return "" if a sheet has no header.
-    """
-    headers = list[object]()
-    for sheet in file.sheets:
-        grid = Grid(key="1", file=file.name, sheet=sheet).part(_TOP, range(1, 2**31))
-        rows = read_lines(grid, school, Dialogue({})).header if grid.rows else ()
-        cells = [sorted(grid.sheet.rows[row].items()) for row in rows]
-        headers.append([[(place, re.sub(r"\d+", "0", text)) for place, text in line] for line in cells])
-    return hashlib.sha256(json.dumps(headers).encode()).hexdigest() if any(headers) else ""
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(json.dumps(value).encode()).hexdigest()
+
+
+def find_saved(saved: Sequence[SavedMapping], file: FileSheets, school: SchoolData) -> SavedMapping | None:
+    """Return the last of some mappings that belongs to the headers of a file."""
+    digests = dict[object, str]()
+    for mapping in reversed(saved):
+        cuts = tuple(line for line in mapping.lines if line[0] in _OF_TABLES)
+        if cuts not in digests:
+            digests[cuts] = headers_of(file, school, mapping.answers)
+        if mapping.is_old and mapping.headers == _old_headers_of(file, school):
+            return _migrated(mapping, file, school)
+        if mapping.headers == digests[cuts] != "":
+            return mapping
+    return None
 
 
 def is_about_rows(key: Key) -> bool:
     """Return whether an answer is about single rows or pupils, and so cannot hold for another file."""
     name, about = key
     is_row = re.fullmatch(r"[\d.]+![A-Z]*\d+", about) is not None
-    return name in _OF_ROWS or (is_row and name != "column")
+    return name in ("pupil", "enrol", "mark", "line", "last", "name") or (is_row and name != "column")
 
 
-def saved_reading(reading: Reading, headers: str, answers: Answers) -> SavedReading:
-    """Return the answers, and as further answers what was guessed: the kind, the columns, and the scale.
-
-    Facts from titles and headers are not saved: the next file may be about the next term.
-    """
-    guessed = {("kind", ""): reading.kind} if reading.kind else {}
-    for table in reading.tables:
-        grid = table.layout.grid
-        guessed |= {("column", grid.about_column(one.place)): one.meaning for one in table.layout.columns}
-        if scale := table.layout.facts.get("scale"):
-            guessed |= {} if ("scale", "") in answers else {("scale", grid.about[0]): scale.value}
-    kept = {key: value for key, value in {**guessed, **answers}.items() if value and not is_about_rows(key)}
-    kept = {key: value for key, value in kept.items() if key[0] != WORDING}  # a title may have a surname
-    return SavedReading(headers=headers, answers=kept)
+def mapping_of(reading: Reading, file: FileSheets, school: SchoolData) -> SavedMapping:
+    """Return the part of a reading's answers that holds for the next file with the same header."""
+    answers = reading.answers
+    kept = {key: value for key, value in answers.items() if _is_of_mapping(key)}
+    for layout in (table.layout for table in reading.tables):
+        for column in layout.mapping.columns if layout.like == layout.grid.key else ():
+            kept["column", column.about] = column.meaning
+            for name, value in column.facts.items():
+                if _is_lasting(name, value, column, school):
+                    kept[name, column.about] = value
+    lines = tuple((*key, value) for key, value in kept.items() if value)
+    return SavedMapping(headers=headers_of(file, school, answers), lines=lines)
 
 
-def format_saved(saved: SavedReading) -> bytes:
-    """Return a saved reading as JSON: ``headers``, and ``answers`` as lists of three texts."""
-    answers = [[*key, value] for key, value in saved.answers.items()]
-    text = json.dumps({"headers": saved.headers, "answers": answers}, ensure_ascii=False, indent=1)
-    return f"{text}\n".encode()
+def _is_of_mapping(key: Key) -> bool:
+    """Return whether an answer says how the school's program writes its files, or what a word means."""
+    name, about = key
+    if ":" in about:
+        return name in _OF_WORDS
+    if about and "!" not in about:
+        return name in (ROWS, VALUE, "class_level")  # any other word may be a header's
+    return name in _OF_FILES if about[-1:] in ("", "!") else name in ("repeat", "order")
 
 
-def parse_saved(data: bytes) -> SavedReading | None:
-    """Parse the output of `format_saved`; return None for any other bytes."""
+def _is_lasting(name: str, value: str, column: Column, school: SchoolData) -> bool:
+    """Return whether a fact about a column of marks holds in the next file: the header names it."""
+    is_written = value != "year" and re.search(
+        rf"(?<!\w){re.escape(plain(value))}(?!\w)", plain(column.title)
+    )
+    return name in ("scale", "result_type") or (name, value) in _named_by(column, school) or bool(is_written)
+
+
+def _named_by(column: Column, school: SchoolData) -> Iterator[tuple[str, str]]:
+    """Yield the subject, term and school year that a column's header names."""
+    found = {
+        SUBJECT: set(map(school.subjects.find, column.header)) - {""},
+        "term": set[str]().union(*map(words.terms_in, (" ".join(column.header), *column.header))),
+        "school_year": words.years_in(column.title),
+    }
+    return ((name, value) for name, values in found.items() if len(values) == 1 for value in values)
+
+
+def _old_headers_of(file: FileSheets, school: SchoolData) -> str:
+    """Return the digest of release 0.1.0: of the first header in each sheet, without its digits."""
+    firsts = (
+        table for table in tables_of(file, school, Form({("turned", ""): "-"})) if "." not in table.grid.key
+    )
+    lines = ([sorted(table.grid.sheet.rows[row].items()) for row in table.header] for table in firsts)
+    return _digest(
+        [[[(at, re.sub(r"\d+", "0", text)) for at, text in line] for line in own] for own in lines]
+    )
+
+
+def _migrated(old: SavedMapping, file: FileSheets, school: SchoolData) -> SavedMapping:
+    """Return a reading of release 0.1.0 with the facts that it took from the headers of marks in each run."""
+    columns = (
+        column for table in read_file(file, school, old.answers).tables for column in table.layout.columns
+    )
+    named = (
+        (name, column.about, value)
+        for column in columns
+        for name, value in _named_by(column, school)
+        if column.meaning == VALUE and name not in column.facts and (name, "") not in old.answers
+    )
+    return replace(old, lines=(*old.lines, *named))
+
+
+def format_saved(saved: SavedMapping) -> bytes:
+    """Return a mapping as JSON: ``format``, ``headers``, and ``answers`` as lists of three texts."""
+    value = {"format": _FORMAT, "headers": saved.headers, "answers": saved.lines}
+    return f"{json.dumps(value, ensure_ascii=False, indent=1)}\n".encode()
+
+
+def parse_saved(data: bytes) -> SavedMapping | None:
+    """Parse the output of `format_saved`, also that of release 0.1.0; return None for any other bytes."""
     with suppress(ValueError, TypeError, RecursionError):
         match json.loads(data):
-            case {"headers": str(headers), "answers": list(answers)}:
-                said = {(str(name), str(about)): str(value) for name, about, value in answers}
-                return SavedReading(headers=headers, answers=said)
+            case {"headers": str(headers), "answers": list(answers), **rest}:
+                lines = tuple((str(name), str(about), str(value)) for name, about, value in answers)
+                if rest in ({}, {"format": _FORMAT}):
+                    return SavedMapping(headers=headers, lines=lines, is_old=not rest)
     return None

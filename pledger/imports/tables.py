@@ -1,76 +1,176 @@
-"""Cuts the sheets of a file into tables, and transposes the tables that have a column for each pupil."""
+"""Cuts the sheets of a file into tables, and finds their headers. A person's answers can set all of it.
+
+Nothing here gives a record a value: it only decides which cells stand in one column.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from itertools import pairwise
+from dataclasses import dataclass, replace
+from itertools import pairwise, takewhile
 
 from ledger.sentence import Sentence
 from pledger.imports.grid import Grid, numbers_of
-from pledger.imports.lines import LineFinder
-from pledger.imports.questions import NAME_FIELDS, YES, Dialogue, SchoolData
+from pledger.imports.marks import is_no_mark, mark_of
+from pledger.imports.questions import NAME_FIELDS, NUMBERS, SUBJECT, YES, Form, SchoolData
 from pledger.imports.reader import FileSheets
 from pledger.imports.subjects import NOTHING
-from pledger.imports.words import field_called
+from pledger.imports.suggestions import meanings_called
+from pledger.imports.words import has_words, term_of
 
+NO_VALUES = Sentence("this table has no values there")
 _ALL = range(1, 2**31)
 _TOP_ROWS = 40
+"""Number of rows in which the header is searched."""
 _PUPILS_MIN = 3
 """Least number of known pupils that show a second column of names, or a row of names."""
 _TABLES_MAX = 200
-"""Most tables that are guessed in a sheet."""
+"""Most tables that are found in a sheet."""
 
 
-def tables_of(file: FileSheets, school: SchoolData, dialogue: Dialogue) -> Iterator[Grid]:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Table:
+    """The cells of a table, and its header."""
+
+    grid: Grid
+    header: tuple[int, ...]
+    headers: dict[int, tuple[str, ...]]
+    """Each column to the texts above it, from top to bottom and without repetitions."""
+    has_pupils: bool
+    """Whether it names a known pupil, or has a header for pupils."""
+    is_sure: bool
+    """False if the header may as well be the first child of a class list."""
+
+
+def tables_of(file: FileSheets, school: SchoolData, form: Form) -> Iterator[Table]:
     """Yield the tables of a file. Every cell with a value is in exactly one of them."""
     for number, sheet in enumerate(file.sheets, 1):
         whole = Grid(key=str(number), file=file.label_of(sheet), sheet=sheet)
-        parts = [part for part in _parts_of(whole, school, dialogue) if part.rows] if sheet.rows else []
+        parts = [part for part in _parts_of(whole, school, form) if part.rows] if sheet.rows else []
         for count, part in enumerate(parts, 1):
-            table = replace(part, key=f"{number}.{count}") if count > 1 else part
-            for column in table.columns:
-                if dialogue.answer("repeat", table.about_column(column)) == YES:
-                    table = table.filled_down(column)
-            yield table
+            grid = replace(part, key=f"{number}.{count}") if count > 1 else part
+            header, left = _find_header(grid, school)
+            if answer := form.answer("header", *grid.about):
+                header = tuple(row for row in numbers_of(answer) if row in grid.seen)
+                if not header and answer != NOTHING:
+                    form.refuse("header", grid.about, NO_VALUES)
+            is_named = any(_place_of(grid, row, (*NAME_FIELDS, *NUMBERS, "class")) for row in header)
+            headers = _headers(grid, header, left)
+            yield Table(
+                grid=grid,
+                header=header,
+                headers=headers,
+                has_pupils=bool(left),
+                is_sure=bool(answer or is_named or not header),
+            )
 
 
-def _parts_of(grid: Grid, school: SchoolData, dialogue: Dialogue) -> list[Grid]:
+def _headers(grid: Grid, header: Sequence[int], left: int) -> dict[int, tuple[str, ...]]:
+    """Return the texts above each column. If the file has lost the merging of cells, a text also applies to
+    the empty cells on its right."""
+    lines = [dict(grid.seen[row]) for row in header]
+    for line, below in () if grid.sheet.merged.keys() & header else pairwise(lines):
+        last = ""
+        for place in grid.columns:
+            last = "" if place <= left else line.get(place, last)
+            if place in below and last:
+                line[place] = last
+    return {at: tuple(dict.fromkeys(line[at] for line in lines if at in line)) for at in grid.columns}
+
+
+def _find_header(grid: Grid, school: SchoolData) -> tuple[tuple[int, ...], int]:
+    """Return the rows of the header, and the column with the pupils (0 if nothing shows it).
+
+    The header stands above the first known pupil. It is the row with a word for the pupils, else the widest.
+    """
+    rows, top = grid.sheet.rows, grid.rows[:_TOP_ROWS]
+    above = list(takewhile(lambda row: not _pupil_place(grid, row, school), top))
+    left = _pupil_place(grid, top[len(above)], school) if len(above) < len(top) else 0
+    for wanted in (NAME_FIELDS, NUMBERS, [SUBJECT]):
+        if named := [row for row in above if _place_of(grid, row, wanted)]:
+            main = max(named, key=lambda row: len(rows[row]))
+            left = _place_of(grid, main, wanted)
+            break
+    else:
+        main = max(above, key=lambda row: len(rows[row]), default=0)
+        if not main or (not left and any(text.isdecimal() for text in rows[main].values())):
+            return (), left
+    header = [main]
+    while left and _is_header_part(grid, header[0] - 1, left, is_above=True):
+        header.insert(0, header[0] - 1)
+    while left and header[-1] + 1 in above and _is_header_part(grid, header[-1] + 1, left, is_above=False):
+        header.append(header[-1] + 1)
+    return tuple(header), left
+
+
+def _pupil_place(grid: Grid, row: int, school: SchoolData) -> int:
+    """Return the column in which a row begins to name a pupil of the register, or 0."""
+    cells = sorted(grid.sheet.rows[row].items())
+    if cells[0][1].endswith(":"):
+        return 0
+    for (place, text), (_, after) in pairwise([*cells, (0, "")]):
+        is_id = text in school.pupils.by_id and not text.isdecimal()
+        if is_id or school.pupils.called(text) or school.pupils.called(f"{text} {after}"):
+            return place
+    return 0
+
+
+def _place_of(grid: Grid, row: int, meanings: Sequence[str]) -> int:
+    cells = grid.sheet.rows[row].items()
+    return min((place for place, text in cells if not meanings_called(text).isdisjoint(meanings)), default=0)
+
+
+def _is_header_part(grid: Grid, row: int, left: int, *, is_above: bool) -> bool:
+    """Return whether a row beside the header adds to it. A title begins above the names, or left of them."""
+    cells = grid.sheet.rows.get(row)
+    if not cells or any(text.endswith(":") for text in cells.values()):
+        return False
+    if left in cells:
+        return (
+            bool(meanings_called(cells[left]) & {*NAME_FIELDS, "class", SUBJECT})
+            and (len(cells) > 1 or not is_above or len(grid.sheet.rows[row + 1]) == 1)
+            and not any(map(str.isdigit, "".join(cells.values())))
+        )
+    is_merged = not is_above and left in grid.seen[row]
+    return is_merged or min(cells) > left
+
+
+def _parts_of(grid: Grid, school: SchoolData, form: Form) -> list[Grid]:
     known = [
         (row, place)
         for row in grid.rows[:_TOP_ROWS]
         for place, text in grid.sheet.rows[row].items()
         if school.pupils.called(text)
     ]
-    [(names_row, in_row)] = Counter(row for row, _ in known).most_common(1) or [(0, 0)]
+    in_row = max(Counter(row for row, _ in known).values(), default=0)
     in_column = max(Counter(place for _, place in known).values(), default=0)
-    turned = dialogue.answer("turned", *grid.about)
+    turned = form.answer("turned", *grid.about)
     if turned == YES or (not turned and in_row >= _PUPILS_MIN and in_row > 2 * in_column):
-        return [replace(grid.turned(), titles=_titles(grid, range(1, names_row)))]
-    answer = dialogue.answer("split", *grid.about)
+        return [grid.turned()]
+    answer = form.answer("split", *grid.about)
     if answer == NOTHING:
         return [grid]
     if answer and not numbers_of(answer):
-        dialogue.refuse("split", grid.about, Sentence("this table has no values there"))
-    if answer and answer.strip()[0].isdecimal():
-        return _cut_rows(grid, sorted(numbers_of(answer)))
-    if starts := sorted(numbers_of(answer)) or _side_by_side(grid, known):
-        return _cut_columns(grid, starts)
-    rest, rows = grid, list[int]()
-    while len(rows) < _TABLES_MAX and (start := LineFinder(rest, school, Dialogue({})).next_table()):
+        form.refuse("split", grid.about, NO_VALUES)
+    starts = sorted(numbers_of(answer))
+    if not answer[:1].isdecimal() and (starts := starts or _side_by_side(grid, known)):
+        return [grid.part(_ALL, range(start, end)) for start, end in pairwise([1, *starts, _ALL.stop])]
+    rest = grid
+    while not answer and len(starts) < _TABLES_MAX and (start := _next_table(rest, school)):
         rest = rest.part(range(start, _ALL.stop), _ALL)
-        rows.append(start)
-    return _cut_rows(grid, rows)
+        starts.append(start)
+    ends = pairwise([1, *starts, _ALL.stop])
+    return [grid.part(range(start, end), _ALL) for start, end in ends] if starts else [grid]
 
 
 def _side_by_side(grid: Grid, known: Sequence[tuple[int, int]]) -> list[int]:
     """Return the columns where further tables begin: the header for names, or other pupils, come again."""
     names = list[int]()
     for row in grid.rows[:_TOP_ROWS]:
-        cells = sorted(grid.sheet.rows[row].items())
-        if first := next((text for _, text in cells if field_called(text) in NAME_FIELDS), ""):
-            names = [place for place, text in cells if text == first]
+        if first := _place_of(grid, row, NAME_FIELDS):
+            cells = grid.sheet.rows[row]
+            names = sorted(place for place, text in cells.items() if text == cells[first])
             break
     if not names:
         counts = Counter(place for _, place in known)
@@ -81,24 +181,39 @@ def _side_by_side(grid: Grid, known: Sequence[tuple[int, int]]) -> list[int]:
     return [grid.columns[0] + place - names[0] for place in names[1:]]
 
 
-def _cut_columns(grid: Grid, starts: Sequence[int]) -> list[Grid]:
-    """Return tables side by side. Titles that only the first table has hold for all."""
-    first, *others = (grid.part(_ALL, range(start, end)) for start, end in pairwise([1, *starts, _ALL.stop]))
-    return [
-        first,
-        *(replace(part, titles=_titles(first, range(1, min(part.rows, default=1)))) for part in others),
-    ]
-
-
-def _cut_rows(grid: Grid, starts: Sequence[int]) -> list[Grid]:
-    """Return tables below each other. The titles at the top of the sheet hold for all."""
-    if not starts:
-        return [grid]
-    top = next((row for row in grid.rows if len(grid.sheet.rows[row]) > 2), 0)
-    titles = _titles(grid, range(1, min(top, starts[0])))
-    first, *others = (grid.part(range(start, end), _ALL) for start, end in pairwise([1, *starts, _ALL.stop]))
-    return [first, *(replace(part, titles=titles) for part in others)]
-
-
-def _titles(grid: Grid, rows: range) -> tuple[str, ...]:
-    return tuple(" | ".join(grid.texts(row)) for row in grid.rows if row in rows)
+def _next_table(grid: Grid, school: SchoolData) -> int:
+    """Return the row where a table with another header begins, or 0. The first mapping must not reach it."""
+    rows, (header, left) = grid.sheet.rows, _find_header(grid, school)
+    known = [rows[row] for row in header]
+    below = [row for row in grid.rows if header and row > header[-1]]
+    marked = {
+        place
+        for row in below[:_TOP_ROWS]
+        for place, text in rows[row].items()
+        if place > left and mark_of(text)
+    }
+    for row in below[1:-1] if left else ():
+        cells = rows[row]
+        if cells in known:
+            continue
+        words = [
+            cells[place]
+            for place in marked
+            if has_words(cells.get(place, "")) and not is_no_mark(cells[place])
+        ]
+        words = [] if any(mark_of(cells.get(place, "")) for place in marked) else words
+        if left in cells:
+            is_repeated = (
+                any(line.get(left) == cells[left] for line in known)
+                or _place_of(grid, row, NAME_FIELDS) == left
+            )
+            is_header = (is_repeated and len(cells) > 1) or any(
+                school.subjects.find(text) or term_of(text) for text in words
+            )
+        else:
+            is_header = bool(words)
+        if is_header:
+            while rows.get(row - 1) in known or _is_header_part(grid, row - 1, left, is_above=True):
+                row -= 1
+            return row if row > below[0] else 0
+    return 0

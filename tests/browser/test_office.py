@@ -52,10 +52,11 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     browser = window.browser
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
-    for place, word in enumerate(("1 четверть", "2024/2025", "отметки от 2 до 5")):
-        browser.reach(name=f"answer-{place}")
+    window.fill("kind", "Итоговые отметки, как в табеле")
+    for name, word in (("school_year", "2024/2025"), ("term", "1 четверть"), ("scale", "отметки от 2 до 5")):
+        browser.reach(name=name)
         browser.driver.switch_to.active_element.send_keys(word)
-    window.press("Дальше")
+    window.press("Принять столбцы со знакомыми заголовками")
     assert "✗ 7" in browser.text
     window.press("Подписать 1 отметку")
     assert "В реестр внесена 1 запись." in browser.text
@@ -81,27 +82,29 @@ def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_
     browser = window.browser
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 4))
+    answer(browser, "subject_result")
+    window.click("Accept the columns whose headers match")
     answer(browser, "q1", "2024/2025", "ru5")
-    window.click("Next")
+    window.click("Update the preview")
     window.click("Sign 2 marks")
 
     window.choose_file("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    window.click("Next")
+    window.click("Update the preview")
     window.click("Sign 2 marks")
     assert "2 records are now in the ledger." in browser.text
 
     window.choose_file("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    window.click("Next")
+    window.click("Update the preview")
     assert "Everything in this file is recorded already." in browser.text
     assert len(clerk.entries()) == 3
 
 
 def answer(browser: Browser, *values: str) -> None:
-    """Answer the questions about a file."""
+    """Choose values in the form about a file."""
     for value in values:
-        browser.one(f".asked option[value='{value}']").click()
+        browser.one(f"#form option[value='{value}']").click()
 
 
 def test_a_killed_office_loses_nothing_and_doubles_nothing(clerk: Clerk, tmp_path: Path) -> None:
@@ -144,8 +147,8 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     assert judgements.keys() >= LINKED
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     assert judged(browser) == {}
-    answer(browser, "q1", "2024/2025", "ru5")
-    window.click("Дальше")
+    answer(browser, "subject_result", "q1", "2024/2025", "ru5")
+    window.click("Принять столбцы со знакомыми заголовками")
     assert judged(browser) == {}
 
 

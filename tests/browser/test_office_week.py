@@ -13,7 +13,7 @@ from pledger.i18n import Language, in_language
 from pledger.spoken import texts
 from tests.browser.office_window import OfficeWindow, Sit
 from tests.support.agencies import Nodes, found_agencies
-from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.clerks import AS_CLASS, AS_MARKS, Clerk, clerk_of, grant
 
 pytestmark = pytest.mark.slow
 
@@ -37,7 +37,8 @@ def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
     clerk, colleague = (clerk_of(agency, tmp_path / name, name) for name in ("clerk", "colleague"))
     roster = "\n".join(["Фамилия Имя Отчество;Класс", *(f"{name};7а" for name in (ALENA, TIHON, VARVARA))])
     notice = ("--notice-hash", "ab" * 32, "--shown-on", f"{YEAR[:4]}-09-01")
-    clerk.type("import", clerk.file("class.csv", roster), "--yes", *notice)
+    entry = (f"--set=date={YEAR[:4]}-09-01", "--set=entry_type=next_year", "--set=class_level=7")
+    clerk.type("import", clerk.file("class.csv", roster), "--yes", *notice, *AS_CLASS[:2], *entry)
     everybody = [
         (name, subject, "4") for subject in ("Алгебра", "Физика") for name in (ALENA, TIHON, VARVARA)
     ]
@@ -47,7 +48,7 @@ def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
         "wrong.csv": marks("4 четверть", (ALENA, "Физика", "2")),
     }
     for name, text in files.items():
-        clerk.type("import", clerk.file(name, text), "--yes", "--set", "scale=ru5")
+        clerk.type("import", clerk.file(name, text), "--yes", *AS_MARKS, "--set", "scale=ru5")
     return clerk, colleague
 
 

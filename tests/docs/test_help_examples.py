@@ -129,10 +129,10 @@ class Reader:
 def write_lists(reader: Reader) -> None:
     """Write the files that the examples of ``import`` name."""
     book = openpyxl.Workbook()
-    book.active.append(["Name", "School year", "Term", "Subject", "Grade"])
-    book.active.append(["Nadia Fernleigh", "2026/2027", "Autumn", "History", "A*"])
+    book.active.append(["Name", "School year", "Term", "Subject", "Scale", "Grade"])
+    book.active.append(["Nadia Fernleigh", "2026/2027", "Autumn", "History", "a_level", "A*"])
     book.save(reader.folder / "export.xlsx")
-    (reader.folder / "class.csv").write_text("Name,Class\nMoonbeam Oswin,9C\n")
+    (reader.folder / "class.csv").write_text("Name,Class,Year of study\nMoonbeam Oswin,9C,9\n")
     (reader.folder / "notice.pdf").write_bytes(b"What we record")
 
 

@@ -16,18 +16,12 @@ from tests.support.list_files import RECORD_SCHEMA
 LISTS = Path(__file__).parents[1] / "vectors" / "lists"
 EXPECTED: Mapping[str, Any] = json.loads((LISTS / "expected.json").read_text())
 YEAR, TODAY = "2026/2027", datetime.date(2026, 12, 26)
-ABROAD = {"register-3", "r-cs", "r-de", "r-es", "r-fr", "r-nl", "r-pl", "r-uk", "r-us"}
 
 
 def school_of(expected: Mapping[str, Any]) -> SchoolData:
-    """Return the school that reads a file. A Russian school has given marks from 2 to 5 before."""
+    """Return the school that reads a file."""
     lines = (line.split(";") for line in EXPECTED["registers"][expected["register"]])
     pupils = [KnownPupil(local_id, name, ((YEAR, class_name),)) for local_id, name, class_name in lines]
-    scales = frozenset([] if expected["register"] in ABROAD else [expected.get("scale", "ru5")])
     return SchoolData(
-        pupils=PupilFinder(pupils),
-        subjects=Subjects({}),
-        kinds=RECORD_SCHEMA.kinds,
-        scales=scales,
-        today=TODAY,
+        pupils=PupilFinder(pupils), subjects=Subjects(), kinds=RECORD_SCHEMA.kinds, language="ru"
     )

@@ -1,16 +1,21 @@
-"""Steps on the office's pages that import a file: choose it, and answer the questions."""
+"""Steps on the office's pages that import a file: choose it, and fill in the form."""
 
 from __future__ import annotations
 
+import re
+
 from tests.support.office_client import OfficeClient
 
-FACTS = {
-    "Which subject is it?": "Алгебра",
-    "Which term is it?": "q1",
-    "Which school year is it?": "2026/2027",
-    "Which marks does the school give here?": "ru5",
+MARKS = {
+    "kind": "subject_result",
+    "subject_title": "Алгебра",
+    "term": "q1",
+    "school_year": "2026/2027",
+    "scale": "ru5",
 }
-"""The answers about a list that has names and marks only."""
+"""The form about a list that has names and marks only."""
+CLASS = {"kind": "enrolment", "date": "2026-09-01", "entry_type": "transfer"}
+ACCEPT, UPDATE = "accept", "Update the preview"
 
 
 def choose(office: OfficeClient, name: str, data: bytes) -> str:
@@ -19,22 +24,34 @@ def choose(office: OfficeClient, name: str, data: bytes) -> str:
     return office.press("Next", files={"file": (name, data)})
 
 
+def fill_in(office: OfficeClient, form: dict[str, str]) -> str:
+    """Fill in the form, and accept the columns whose headers match unless they are remembered."""
+    return office.press(ACCEPT if f'value="{ACCEPT}"' in office.html else "answer", None, **form)
+
+
 def read(office: OfficeClient, rows: str) -> str:
-    """Choose a list of names and marks, and answer the questions."""
+    """Choose a list of names and marks, and fill in the form."""
     choose(office, "marks.csv", f"Ученик;Отметка\n{rows}".encode())
-    return answer(office, FACTS)
+    return fill_in(office, MARKS)
 
 
-def answer(office: OfficeClient, facts: dict[str, str]) -> str:
-    """Answer the questions of the page."""
-    labels = office.page.labels
-    return office.press(
-        "Next", **{labels[text].name: value for text, value in facts.items() if text in labels}
-    )
+def answer(office: OfficeClient, said: dict[str, str]) -> str:
+    """Answer the questions whose labels contain these texts."""
+    labels = office.page.labels.items()
+    typed = {field.name: value for part, value in said.items() for text, field in labels if part in text}
+    return office.press("answer", None, **typed)
+
+
+def say_levels(office: OfficeClient) -> str:
+    """Give each class in the table of values the year of study with which its name begins."""
+    found = (re.match(r"«(\d+).*»: ", text) for text in office.page.labels)
+    return answer(office, {match[0]: match[1] for match in found if match})
 
 
 def choose_class(office: OfficeClient, rows: str) -> str:
-    """Choose a class list, and the notice that the families were shown."""
-    asked = choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
-    assert "The notice that the families were shown" in asked
-    return office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
+    """Choose a class list, fill in the form with the notice, and tick all new children."""
+    choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
+    fill_in(office, CLASS)
+    office.press("answer", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
+    say_levels(office)
+    return office.press("tick")

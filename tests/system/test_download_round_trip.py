@@ -46,7 +46,8 @@ def import_lines(clerk: Clerk, lines: Sequence[Line], *words: str) -> None:
 
 def fill_class(clerk: Clerk, country: str) -> list[Line]:
     """Enrol the class, and record marks, awards and attendance. Return the lines of these records."""
-    import_lines(clerk, PUPILS, "--notice-hash", "ab" * 32, "--shown-on", FIRST_DAY)
+    entry = (f"--set=date={FIRST_DAY}", "--set=entry_type=new", "--set=class_level=10")
+    import_lines(clerk, PUPILS, "--notice-hash", "ab" * 32, "--shown-on", FIRST_DAY, *entry)
     scale, subjects = (
         ("gcse", ("Physics", "History")) if country == "england" else ("ru5", ("Химия", "Алгебра"))
     )

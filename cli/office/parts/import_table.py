@@ -6,16 +6,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from cli.terminal.advice import problem_text
-from cli.terminal.import_report import rows_text
+from cli.terminal.import_report import column_text, titles_of
 from pledger.drafts.rows import Draft
 from pledger.i18n import say, translated
 from pledger.imports.layout import Column, Layout
 from pledger.imports.lines import HEADER, TITLE
-from pledger.imports.questions import NAME_FIELDS, VALUE
-from pledger.imports.records import TableReading
+from pledger.imports.questions import NAME_FIELDS, NUMBERS, PLACE, VALUE, Answers
+from pledger.imports.reading import TableReading
 from pledger.spoken import value_text
 from pledger.workspace.importing.preview import Preview
-from pledger.workspace.importing.questions import meaning_title
 from pledger.workspace.pupils.enrolment import ListedChild
 
 _ROW_SORTS: Mapping[str, str] = {"": "pupil", TITLE: "title", HEADER: "header"}
@@ -30,10 +29,10 @@ class Heading:
     about: str
     """The name of the column in answers, such as ``1!C``."""
     letters: str
-    title: str
-    more: str
+    text: str
+    """What the column is, or is suggested to be."""
     sort: str
-    """``who``, ``take``, ``ask``, ``says`` or ``not``."""
+    """``who``, ``take``, ``says`` or ``not``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,8 +41,8 @@ class SheetCell:
 
     text: str
     sort: str
-    """A value of `Heading.sort`; ``known`` for a value in the ledger, ``bad`` for a value that cannot be
-    recorded."""
+    """A value of `Heading.sort`; ``ask`` for a value that waits, ``known`` for a value in the ledger,
+    ``bad`` for a value that cannot be recorded."""
     notes: Sequence[str] = ()
     meaning: str = ""
     """The mark that is recorded if the cell has a different text, or why none is."""
@@ -76,7 +75,7 @@ class SheetTable:
     """A table as the page shows it."""
 
     layout: Layout
-    rows_text: str
+    titles: Sequence[str]
     headings: Sequence[Heading]
     rows: Sequence[SheetRow]
     hidden: int
@@ -131,8 +130,8 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
         tables.append(
             SheetTable(
                 layout=layout,
-                rows_text=rows_text(layout),
-                headings=[_heading(layout, column) for column in layout.columns],
+                titles=titles_of(layout),
+                headings=[_heading(layout, column, preview.reading.suggested) for column in layout.columns],
                 rows=shown,
                 hidden=len(layout.grid.rows) - len(shown),
             )
@@ -140,27 +139,19 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
     return tables
 
 
-def _heading(layout: Layout, column: Column) -> Heading:
-    title, more = meaning_title(column.meaning), [value_text(*fact, {}) for fact in column.facts.items()]
-    if not column.meaning:
-        title, more = (
-            (say("asked about"), []) if column.is_asked else (say("left out"), [translated(column.why)])
-        )
+def _heading(layout: Layout, column: Column, suggested: Answers) -> Heading:
     return Heading(
-        about=layout.grid.about_column(column.place),
+        about=column.about,
         letters=layout.grid.column_name(column.place),
-        title=say("Pupil") if column.meaning in NAME_FIELDS else title,
-        more=", ".join(more),
-        sort=_sort_of(layout, column),
+        text=column_text(column, suggested),
+        sort=_sort_of(column),
     )
 
 
-def _sort_of(layout: Layout, column: Column) -> str:
-    if column.place in layout.lines.who:
+def _sort_of(column: Column) -> str:
+    if column.meaning in (*NAME_FIELDS, *NUMBERS):
         return "who"
-    if not column.meaning:
-        return "ask" if column.is_asked else "not"
-    return "take" if column.meaning == VALUE else "says"
+    return "take" if column.meaning in (VALUE, "result", PLACE) else "says" if column.meaning else "not"
 
 
 def _sheet_row(
@@ -180,7 +171,12 @@ def _sheet_row(
         shown = [_sheet_cell(table, row, column, cells) for column in layout.columns]
     remark = translated(why) if sort == "out" else ""
     pupil = preview.school.pupils.by_id.get(table.pupils.get(row, ""))
-    if pupil and not why and preview.school.pupils.called(layout.lines.name_in(grid, row)) != (pupil,):
+    if (
+        pupil
+        and not why
+        and layout.mapping.having(*NAME_FIELDS, *NUMBERS)
+        and preview.school.pupils.called(layout.mapping.name_in(grid, row)) != (pupil,)
+    ):
         remark = f"→ {pupil.name} {pupil.class_name}"
     return SheetRow(
         about=grid.about_row(row),
@@ -196,7 +192,7 @@ def _sheet_row(
 def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdicts) -> SheetCell:
     grid = table.layout.grid
     text, where = grid.sheet.rows[row].get(column.place, ""), (grid.file, grid.place_of(row, column.place)[1])
-    sort, draft = _sort_of(table.layout, column), cells.taken.get(where)
+    sort, draft = _sort_of(column), cells.taken.get(where)
     if where in cells.wrong:
         about = f"{grid.key}!{where[1]}" if column.meaning == VALUE else ""
         return SheetCell(text=text, sort="bad", notes=cells.wrong[where], about=about)
@@ -205,6 +201,6 @@ def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdic
         meaning = f"→ {value_text(VALUE, draft.fields[VALUE], {})}"
     if sort != "who" and (draft or where in cells.known):
         sort = "take" if draft else "known"
-    elif sort in ("take", "ask") and row not in table.layout.lines.header:
+    elif sort == "take" and row not in table.layout.header:
         sort = "ask" if text and row in table.asked else "not"
     return SheetCell(text=text, sort=sort, meaning=meaning)

@@ -12,8 +12,9 @@ is anything else, or has gone missing  a case for the office (`pledger.workspace
 The node tells a family whenever a key learns of a record that another key has signed. So the feed remembers
 the rows for which it got such an answer, and does not ask again.
 
-An export can be wrong as a whole, such as after a change of the scale. So a run that would correct more than
-a tenth of the source's live records signs nothing until a person has confirmed the corrections.
+An export can be wrong as a whole, such as after a change of the scale, and may turn wrong by a few marks a
+day. So a run signs nothing until a person has confirmed its corrections, if they and the unconfirmed
+corrections of the last 30 days are more than a tenth of the source's live records.
 """
 
 from __future__ import annotations
@@ -46,11 +47,14 @@ from pledger.workspace.store.history import live_in
 from pledger.workspace.sync.session import Session
 
 CORRECTED_ONE_IN = 10
-"""A run may correct one in so many live records without a person."""
+"""A feed may correct one in so many live records without a person, within `COUNTED_MS`."""
+COUNTED_MS = 30 * 24 * 3600 * 1000
 
 _LAST_ROWS = SealedTable("feed_rows", str, dict[bytes, bool])
 """Name of a source to the `row_digest` of each row in the last run, with whether the ledger had the row
 already by a record from elsewhere."""
+_CORRECTED = SealedTable("feed_corrections", str, tuple[int, ...])
+"""Name of a source to the time of each recent correction that no person has confirmed."""
 _LASTING: tuple[CaseReason, ...] = ("conflict", "withdrawn", "doubt")
 """Cases that last as long as their row is unchanged. Only a person ends them."""
 
@@ -67,6 +71,8 @@ class FeedRun:
     """Number of rows that a family has declined, or has had erased."""
     live: int
     """Number of live records that the feed had signed for this source before the run."""
+    recent: int
+    """Number of corrections in the last 30 days that no person has confirmed."""
     is_held: bool
     """Whether nothing was signed, because the corrections wait for a person."""
     cases: Sequence[FeedCase]
@@ -97,13 +103,21 @@ def run_feed(
             _send_list(session, source.name, replace(before, tried_ms=now_ms))
         raise
     comparison = _Comparison(session, source.name, rows, before, now_ms)
-    run, cases = comparison.outcome(confirmed)
+    recent = [
+        time_ms
+        for time_ms in _CORRECTED.get(session.store, source.name) or ()
+        if time_ms > now_ms - COUNTED_MS
+    ]
+    run, cases = comparison.outcome(confirmed, len(recent))
     if dry_run:
         return run
     _LAST_ROWS.put(session.store, {source.name: comparison.rows})
     if not run.is_held:
         corrections = comparison.corrections()
         check_corrections(session, corrections, needs_node=True)
+        _CORRECTED.put(
+            session.store, {source.name: (*recent, *[now_ms] * len(comparison.unconfirmed(confirmed)))}
+        )
         added = record_plan(session, comparison.plan, offline=False)
         run = replace(run, added=added, corrected=record_corrections(session, corrections, offline=False))
     _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
@@ -175,11 +189,17 @@ class _Comparison:
         ]
         self._changed = [(draft, case) for draft, case in self._found if case.reason == "held"]
 
-    def outcome(self, confirmed: int | None) -> tuple[FeedRun, tuple[FeedCase, ...]]:
+    def unconfirmed(self, confirmed: int | None) -> list[FeedCase]:
+        """Return the corrections that nobody has confirmed, in the office or by their number."""
+        return [
+            case for _, case in self._changed if case.decision == "open" and confirmed != len(self._changed)
+        ]
+
+    def outcome(self, confirmed: int | None, recent: int) -> tuple[FeedRun, tuple[FeedCase, ...]]:
         """Return the run before anything is signed, and all cases of the new list."""
-        unconfirmed = [case for _, case in self._changed if case.decision == "open"]
-        is_held = confirmed != len(self._changed) and (
-            len(unconfirmed) * CORRECTED_ONE_IN > len(self._own)
+        unconfirmed = self.unconfirmed(confirmed)
+        is_held = bool(unconfirmed) and (
+            (len(unconfirmed) + recent) * CORRECTED_ONE_IN > len(self._own)
             or any(case.key in self._before for case in unconfirmed)
         )
         cases = [
@@ -194,6 +214,7 @@ class _Comparison:
             changed=len(self._changed),
             unwanted=self._rows.declined + len(self.plan.skipped),
             live=len(self._own),
+            recent=recent,
             is_held=is_held,
             cases=[case for case in distinct if case.decision == "open"],
             account=self._rows.account,

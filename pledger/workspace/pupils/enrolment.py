@@ -139,7 +139,8 @@ def read_enrolment(
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
-    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled. With ``again``
+    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled, and "" to
+    whether all other new children are. With ``again``
     the children in the class register are enrolled again.
     """
     refused = [
@@ -356,7 +357,12 @@ class _ChildFinder:
         self._namesakes.add(pupil)
         self._seen.add(local_id)
         if not namesakes:
-            return ListedChild(row=row, state="new", pupil=pupil, is_chosen=self._said.get(row.address, True))
+            return ListedChild(
+                row=row,
+                state="new",
+                pupil=pupil,
+                is_chosen=self._said.get(row.address, self._said.get("", True)),
+            )
         namesake = namesakes[0]
         where = (
             say("left: {left}", namesake.left)

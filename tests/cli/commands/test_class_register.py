@@ -10,7 +10,7 @@ import pytest
 from pledger.errors import ListRefused
 from pledger.workspace.pupils.class_moves import doubts_about, move_pupils
 from pledger.workspace.store.outbox import Outbox
-from tests.support.clerks import AWARD_FIELDS, NOTICE, Clerk, colleague_of
+from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 
 
@@ -144,18 +144,26 @@ def test_a_name_is_recognised_in_any_order_of_its_words_and_within_the_list(cler
 def test_a_namesake_in_a_list_without_ids_never_gets_a_former_pupil_s_pseudonym(clerk: Clerk) -> None:
     leave(clerk, "7a-02", "2025-06-01")
     path = clerk.file("class.csv", "ФИО;Класс\nНебывалов Тихон;7а\n")
-    [name] = asked(clerk, "import", path, *NOTICE)
+    words = (
+        "import",
+        path,
+        *NOTICE,
+        *AS_CLASS[:2],
+        "--set=class_level=7",
+        AS_CLASS[3],
+    )
+    [name] = asked(clerk, *words, "--set", "date=2025-09-01")
     before = set(clerk.register().pseudonyms().values())
     answers = ("--yes", "--set", f"{name}=yes")
-    clerk.type("import", path, *NOTICE, *answers, "--set", "date=2025-05-01", code=4)  # before he left
-    assert clerk.ask("import", path, *NOTICE, *answers, "--set", "date=2025-09-01")["enrolled"] == 1
+    clerk.type(*words, *answers, "--set", "date=2025-05-01", code=4)  # before he left
+    assert clerk.ask(*words, *answers, "--set", "date=2025-09-01")["enrolled"] == 1
     assert clerk.register().pseudonyms()["7a-02"] not in before
 
 
 def test_next_year_s_class_list_moves_nobody_and_advises_to_move_the_class(clerk: Clerk) -> None:
-    path = clerk.file("next.csv", "local_id;name;class\n7a-01;Сказкина Алёна;8а\n")
+    path = clerk.file("next.csv", "local_id;name;class;class_level\n7a-01;Сказкина Алёна;8а;8\n")
     before = clerk.classes()
-    assert "move the class up" in clerk.type("import", path, *NOTICE, "--yes").output
+    assert "move the class up" in clerk.type("import", path, *NOTICE, *AS_CLASS, "--yes").output
     assert clerk.classes() == before
 
 
@@ -198,10 +206,10 @@ def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) ->
         ("Фамилия;Имя", "Иноземцев;Тихон"),
     ):
         slipped = clerk.file("marks.csv", f"{header};{MARKS}\n{name};{MARK}\n")
-        assert "Небывалов Тихон" in clerk.type("import", slipped, "--yes", code=4).stderr
+        assert "Небывалов Тихон" in clerk.type("import", slipped, *AS_MARKS, "--yes", code=4).stderr
     for term, name in enumerate(("Небывалов Тихон", "Небывалов Т.", "Т. П. Небывалов", "НЕБЫВАЛОВ"), 1):
         right = clerk.file("marks.csv", f"ФИО;{MARKS}\n{name};{MARK.replace('q1', f'q{term}')}\n")
-        assert clerk.ask("import", right, "--yes")["recorded"] == 1
+        assert clerk.ask("import", right, *AS_MARKS, "--yes")["recorded"] == 1
         record = clerk.records()[-1]
         assert name.encode() not in record.owner_part + record.shown_part
 

@@ -30,7 +30,7 @@ from pledger.workspace.store.folder import (
 )
 from pledger.workspace.store.register import has_register
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import MARK_FIELDS, NOTICE_2026, Computer
+from tests.support.clerks import AS_CLASS, MARK_FIELDS, NOTICE_2026, Computer
 from tests.support.list_files import book
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.pupil_changes import at_work
@@ -199,7 +199,7 @@ def test_a_class_is_enrolled_with_notice_before_each_enrolment(new_computer: Com
 
 
 def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Computer) -> None:
-    """One sheet or all sheets are read, and dates of birth are shown nowhere."""
+    """One sheet or all sheets are read, and dates of birth are kept nowhere."""
     head = ["Личный номер", "Имя", "Фамилия", "Дата рождения"]
 
     def second_sheet(made: Any) -> None:
@@ -210,18 +210,28 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
 
     path = new_computer.folder / "classes.xlsx"
     path.write_bytes(book([head, ["7a-21", "Майя", "Радугина", "05.05.2013"]], second_sheet))
-    single = new_computer.type("import", path, "--sheet", "7б", *NOTICE_2026, "--offline", "--yes")
-    both = new_computer.ask("import", path, *NOTICE_2026, "--offline", "--yes")
+    words = (
+        "import",
+        path,
+        *NOTICE_2026,
+        *AS_CLASS,
+        "--set=class_level=7",
+        "--set=class:7б!=7б",
+        "--offline",
+        "--yes",
+    )
+    single = new_computer.type(*words, "--sheet", "7б")
+    both = new_computer.ask(*words, "--set=class:1!=7а")
     assert (both["enrolled"], both["left_alone"]) == (1, 1)
     found = {
         pupil.local_id: (pupil.name, pupil.class_name) for pupil in new_computer.register().pupils.values()
     }
     assert found == {"7b-01": ("Полянская Дара", "7б"), "7a-21": ("Радугина Майя", "7а")}
-    assert "2013" not in single.output + str(both)
+    assert "2013" not in single.stdout + str(both)
 
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
-    bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;;;;7а\n"
+    bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;7;new;2024-09-01;7а\n"
     result = new_computer.type(*enrolling(new_computer, bad), code=4)
     assert "class_level" in result.stderr
     assert "is in this list twice" in result.stderr

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import Nodes
+from tests.support.clerks import AS_MARKS
 from tests.support.new_users import LAST_DAY, NewUser
 from tests.support.rest import at_rest
 
@@ -54,10 +55,10 @@ def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser, nodes:
 def test_a_list_is_refused_whole_then_recorded_once_and_corrected(clerk: NewUser) -> None:
     marks = "local_id,School year,Term,Scale,History,French\np1,2026/27,Autumn,gcse,7,{}\n"
     Path("marks.csv").write_text(marks.format(11))
-    assert "nothing from it was recorded" in clerk.say("import", "marks.csv", "--yes", code=4)
+    assert "nothing from it was recorded" in clerk.say("import", "marks.csv", *AS_MARKS, "--yes", code=4)
     Path("marks.csv").write_text(marks.format(5))
-    assert "2 recorded" in clerk.say("import", "marks.csv", "--yes")
-    again = clerk.say("import", "marks.csv", "--yes")
+    assert "2 recorded" in clerk.say("import", "marks.csv", *AS_MARKS, "--yes")
+    again = clerk.say("import", "marks.csv", *AS_MARKS, "--yes")
     assert "2 already recorded, left alone" in again
     record = re.findall(r"\b[0-9a-f]{16}\b", again)[-1]
     assert "1 recorded" in clerk.say("correct", record[:6], "value=4", answers=["y"])

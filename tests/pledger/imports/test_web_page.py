@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from pledger.errors import ListMalformed
 from pledger.imports.reader import read_sheets
-from tests.support.list_files import cells_of, judge
+from tests.support.list_files import MARKS_FORM, answers, cells_of, judge
 
 HEAD = "<tr><td>ФИО</td><td>Алгебра</td><td>Физика</td></tr>"
 ROW = "<tr><td>Сказкина Алёна</td><td>4</td><td>5</td></tr>"
@@ -43,8 +43,8 @@ def test_a_long_picture_hides_no_row() -> None:
     ['title="3 -> 4"', 'title="Test<br>1 Oct"', 'title="colspan=2"', "index=3", "onclick=\"go('?index=3')\""],
 )
 def test_an_attribute_moves_no_mark_into_another_column(attribute: str) -> None:
-    page = f"<p>Итоговые отметки за 1 четверть 2026/2027</p>{TABLE}".replace("<td>4", f"<td {attribute}>4")
-    judged = judge(read_sheets(f"<html>{page}".encode(), "list.xls"), {("scale", ""): "ru5"})
+    page = TABLE.replace("<td>4", f"<td {attribute}>4")
+    judged = judge(read_sheets(f"<html>{page}".encode(), "list.xls"), answers(MARKS_FORM))
     marks = [(draft.fields["subject_title"], draft.fields["value"]) for draft in judged.records]
     assert marks == [("Алгебра", "4"), ("Физика", "5")]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.clerks import Clerk, live_records
+from tests.support.clerks import AS_MARKS, Clerk, live_records
 from tests.support.office_client import unlocked_office
 
 pytestmark = pytest.mark.slow
@@ -44,9 +44,12 @@ def test_a_column_of_the_school_s_own_marks_needs_no_question_about_its_scale(cl
     rows = "Name;Art;Term;School year\n" + "".join(f"{mark};t1;2024/2025\n" for mark in marks)
     with unlocked_office(clerk.home) as office:
         office.get("import")
-        text = office.press("Next", files={"file": ("art.csv", rows.format("Secrue").encode())})
+        office.press("Next", files={"file": ("art.csv", rows.format("Secrue").encode())})
+        text = office.press("accept", kind="subject_result", scale="own")
         assert "not one of the school's own marks (Emerging, Secure, 6+)" in text
-    clerk.type("import", clerk.file("art.csv", rows.format("Emerging")), "--yes")
+    clerk.type(
+        "import", clerk.file("art.csv", rows.format("Emerging")), *AS_MARKS, "--set=scale=own", "--yes"
+    )
     signed = [record.fields for record in live_records(clerk, "subject_result")]
     assert sorted(fields["value"] for fields in signed) == ["6+", "Emerging", "Secure"]
     assert {(fields["subject_title"], fields["scale"]) for fields in signed} == {("Art & Design", "own")}

@@ -12,23 +12,43 @@ from pledger.protocol.messages import OtherAnswer, Response
 from tests.support.clerks import Computer
 from tests.support.list_files import book
 from tests.support.office_client import OfficeClient
-from tests.support.office_imports import FACTS, answer, choose, choose_class, read
+from tests.support.office_imports import MARKS, UPDATE, answer, choose, choose_class, fill_in, read
 from tests.support.staff_workspace import ScriptedNode, down, drive, repetition
 
 LISTS = Path(__file__).parents[3] / "vectors" / "lists"
 
 
 def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office: OfficeClient) -> None:
-    """The same file again adds nothing and asks nothing. The command signs the same marks."""
-    path = LISTS / "netschool-report-card.xlsx"
+    """The same file again adds nothing. The command signs the same marks."""
+    path = LISTS / "report-card.csv"
     data, twin = path.read_bytes(), Computer(shutil.copytree(computer.home, computer.folder / "other"))
-    text = choose(office, "report.xlsx", data)
-    assert "Which marks does the school give here?" in text and "Sign 45" not in text
-    assert "Sign 45 marks" in answer(office, FACTS)
-    assert "45 records are now in the ledger." in office.press("Sign 45 marks")
-    assert "Everything in this file is recorded already." in choose(office, "report.xlsx", data)
-    twin.type("import", path, "--yes", "--offline", "--set=scale=ru5")
+    form = {"kind": "subject_result", "school_year": "2026/2027", "scale": "ru5", "headings:1!": "pupil"}
+    for expected in ("Sign 8 marks", "Everything in this file is recorded already."):
+        assert "Sign" not in choose(office, "report.csv", data).partition("Preview")[2]
+        assert expected in fill_in(office, form)
+        if expected in office.buttons:
+            assert "8 records are now in the ledger." in office.press(expected)
+    options = (f"--set={name}={value}" for name, value in form.items())
+    twin.type("import", path, "--yes", "--offline", "--set=columns=exact", *options)
     assert computer.marks("term", "value") == twin.marks("term", "value")
+
+
+def test_the_form_starts_empty_and_sign_stands_below_the_preview_without_the_focus(
+    office: OfficeClient,
+) -> None:
+    title = "Алгебра, 1 четверть 2026/2027"
+    assert title in choose(office, "marks.csv", f"{title}\nУченик;Алгебра\nСказкина Алёна;5\n".encode())
+    assert [name for name, value in office.page.forms[-3].fields if value] == ["number", "list"]
+    text = fill_in(office, MARKS)
+    assert text.index("To be signed") < text.index("Sign 1 mark") and "autofocus" not in office.html
+
+
+def test_sign_only_shows_a_form_that_was_changed_since_the_preview(
+    computer: Computer, office: OfficeClient
+) -> None:
+    read(office, "Выдумкина Варвара;5\n")
+    assert "Term: quarter 2" in office.press("Sign 1 mark", term="q2")
+    assert computer.marks() == []
 
 
 def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
@@ -45,24 +65,24 @@ def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
 
 
 @pytest.mark.slow
-def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
+def test_the_next_file_with_the_same_header_costs_a_term_and_a_year(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """ "Read the file again" forgets the role."""
-    text = "Ученик;Первая;Вторая\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
-
-    def change(column: str, role: str) -> None:
-        office.press(f"about {column}")
-        office.press("Change it", column=role)
-
+    text = "Ученик;Физика;Химия\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
     choose(office, "marks.csv", text)
-    change("column 1!B", "-")
-    change("column 1!C", "value")
-    answer(office, FACTS)
+    fill_in(office, MARKS | {"subject_title": ""})
+    office.press(UPDATE, None, **{"column:1!B": ""})
     office.press("Sign 2 marks")
-    assert computer.marks("term", "value") == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
     assert "as you chose for an earlier file" in choose(office, "marks.csv", text)
-    assert "as you chose" not in office.press("Read the file again")
+    assert "Sign" not in office.text.partition("Preview")[2]
+    office.press(UPDATE, term="q2", school_year="2026/2027")
+    office.press("Sign 2 marks")
+    assert {mark[1:] for mark in computer.marks("subject_title", "term")} == {
+        ("Химия", "q1"),
+        ("Химия", "q2"),
+    }
+    choose(office, "marks.csv", text)
+    assert "as you chose" not in office.press("Start with an empty form")
 
 
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
@@ -97,7 +117,7 @@ def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
 def test_a_person_says_which_namesake_a_row_means(computer: Computer, office: OfficeClient) -> None:
     text = read(office, "Тридевятов Иван;5\nТридевятов Иван;3\nВыдумкина Варвара;4\n")
     assert "Who is it? Тридевятов Иван" in text
-    office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
+    office.press(UPDATE, None, **{"pupil-0": "5b-09", "pupil-1": "-"})
     office.press("Sign 2 marks")
     assert computer.marks("term", "value") == [("5b-09", "q1", "5"), ("7a-03", "q1", "4")]
 
@@ -106,19 +126,18 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: Office
     """A row above the pupils was deleted, so their rows have moved."""
     rows = "Тридевятов Иван;5\nТридевятов Иван;3\nСказкина Алёна;4\n"
     read(office, f"Выдумкина Варвара;7\n{rows}")
-    office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
+    office.press(UPDATE, None, **{"pupil-0": "5b-09", "pupil-1": "-"})
     text = office.press(
         "Read the file again", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())}
     )
-    assert "Who is it? Тридевятов Иван" in text and "Which term is it?" not in text
+    assert "Who is it? Тридевятов Иван" in text and "Sign 1 mark" in text
 
 
 def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeClient) -> None:
     """The term was changed in a second tab, and the first tab is signed."""
     read(office, "Выдумкина Варвара;5\n")
     first = office.html, office.url
-    office.press("about fact term 1!")
-    office.press("Change it", term="q2")
+    office.press(UPDATE, term="q2")
     office.html, office.url = first
     office.press("Sign 1 mark")
     assert computer.marks("term", "value") == [("7a-03", "q1", "5")]
@@ -148,9 +167,10 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
         ["Сказкина", "Алёна", "Баюновна", "7а", "Школа 7", "призёр"],
     ]
     choose(office, "olymp.xlsx", book(rows))
-    answer(office, {"What is in this file?": "contest_award"})
+    fill_in(office, {"kind": "contest_award", "title": "ВсОШ", "date": "2026-10-14", "column:1!F": "result"})
     answer(office, {"Which of these is your school?": "Школа 7"})
-    answer(office, {"What is its title, as the diploma or certificate has it?": "ВсОШ"})
+    assert "Sign 1 record" not in office.buttons
+    office.press("Record all others as they are written")
     office.press("Sign 1 record")
     awards = [record for record in computer.records() if record.kind == "contest_award"]
     assert [record.fields["result"] for record in awards] == ["призёр"]
@@ -163,18 +183,16 @@ def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
 
 
 def test_any_part_of_the_reading_can_be_set_on_the_page(computer: Computer, office: OfficeClient) -> None:
-    """No word is known. An answer that cannot hold is refused, and a subject and a mark are typed."""
+    """No word is known. A wrong answer costs no other answer, and a subject and a mark are typed."""
     choose(
         office, "marks.csv", "Бряк;Му\nСказкина Алёна;2+\nТиша Небывалов;3\nВыдумкина Варвара;5\n".encode()
     )
-    office.press("about table 1!")
-    assert "this table has no values there" in office.press("Change it", header="9")
-    office.press("about table 1!")
-    facts = {"term": "q1", "school_year": "2026/2027", "scale": "ru5", "subject_title-own": "Чувашский язык"}
-    office.press("Change it", marks="B", last="3", **facts)
-    answer(office, {"«2+»: Which mark is it? Type - for none.": "2"})
+    form = MARKS | {"subject_title": "Чувашский язык", "column:1!A": "name", "column:1!B": "value"}
+    assert "this table has no values there" in office.press(UPDATE, None, **form, **{"last:1!": "9"})
+    assert "give the numbers of rows" in office.press(UPDATE, None, **{"last:1!": "3", "first:1!": "?"})
+    answer(office, {"«2+»": "2"})
     office.press("about row 1!3")
-    text = office.press("Change it", pupil="7a-02")
+    text = office.press("Change it", None, **{"pupil:1!3": "7a-02"})
     assert "4 rows: 2 taken, 2 left out" in text and "Subject: Чувашский язык" in text
     office.press("Sign 2 marks")
     assert computer.marks("value") == [("7a-01", "2"), ("7a-02", "3")]
@@ -190,6 +208,18 @@ def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: Offi
     assert "1 pupil is enrolled." in text, "the notice is a record too, and is not counted as a pupil"
     names = [pupil.name for pupil in computer.register().pupils.values()]
     assert "Баюнов Савва" in names and "Лукоморьева Злата" not in names
+
+
+def test_new_children_start_without_a_tick(computer: Computer, office: OfficeClient) -> None:
+    choose(
+        office,
+        "7а.csv",
+        "name;class;class_level;entry_type;date\nБаюнов Савва;7а;7;new;2026-09-01\n".encode(),
+    )
+    office.press(UPDATE, {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
+    before = computer.entries()
+    office.press("Enrol the children with a tick")
+    assert computer.entries() == before and "Tick all" in office.buttons
 
 
 def test_two_tabs_with_a_class_list_enrol_each_child_once(computer: Computer, office: OfficeClient) -> None:

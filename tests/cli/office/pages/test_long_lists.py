@@ -16,7 +16,7 @@ from pledger.errors import CellProblem, ListMalformed
 from tests.support.clerks import Computer
 from tests.support.list_files import archive, book
 from tests.support.office_client import OfficeClient
-from tests.support.office_imports import FACTS, answer, choose, choose_class, read
+from tests.support.office_imports import CLASS, MARKS, UPDATE, choose, choose_class, fill_in, read
 from tests.support.office_pages import open_class
 
 pytestmark = pytest.mark.slow
@@ -99,7 +99,7 @@ def test_ticks_stay_while_a_heading_is_looked_at_and_can_be_set_again(
 ) -> None:
     choose_children(office, 3)
     office.press("about column 1!C", enrol=["A2"])
-    office.press("Leave it")
+    office.press("Change it")
     assert ticked(office) == ["A2"]
     office.press(ENROL, enrol=["A2", "A4"])
     assert names_in(computer, "3в") == names(3)[::2]
@@ -119,7 +119,9 @@ def test_a_tick_says_nothing_about_the_same_cell_of_another_sheet(
 ) -> None:
     rows = [[name, "3в"] for name in names(4)]
     choose(office, "3.xlsx", two_sheets([["ФИО", "Класс"], *rows[:2]], [["ФИО", "Класс"], *rows[2:]]))
-    office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
+    fill_in(office, CLASS | {"class_level": "3"})
+    office.press(UPDATE, {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
+    office.press("Tick all")
     office.press(ENROL, enrol=ticked(office)[1:])
     assert names_in(computer, "3в") == names(4)[1:]
 
@@ -131,7 +133,7 @@ def test_a_correction_changes_the_cell_of_its_own_sheet(computer: Computer, offi
 
     for data, button in ((marks(5, 5), "Sign 2 marks"), (marks(3, 4), "only-1")):
         choose(office, "marks.xlsx", data)
-        answer(office, FACTS)
+        fill_in(office, MARKS)
         office.press(button)
     assert computer.marks("value") == [("7a-01", "5"), ("7a-03", "4"), ("7a-03", "5")]
 

@@ -10,13 +10,13 @@ import pytest
 from cli.office.web.state import Office
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_imports import fill_in, say_levels
 
 pytestmark = pytest.mark.slow
 
 NEW_LIST = "Фамилия Имя;Класс\nСказкина Алёна;8б\nПридумов Елисей;8б\nЛужайкин Савва;8б\n"
 LEAVERS = (
-    "ФИО;Дата выбытия;Причина выбытия\n"
-    "Сказкина Алёна;25.06.2025;перевод\nНебывалов Тихон;20.08.2025;переведён\n"
+    "name;date;exit_type\nСказкина Алёна;25.06.2025;transferred\nНебывалов Тихон;20.08.2025;transferred\n"
 )
 
 
@@ -40,6 +40,8 @@ def test_a_draft_of_june_is_signed_step_by_step(
 ) -> None:
     open_year(office, monkeypatch, "2025-06-10")
     office.press("Read the list", {"file": ("new.csv", NEW_LIST.encode())})
+    fill_in(office, {"kind": "enrolment"})
+    say_levels(office)
     office.press("Add it to the draft of the new school year")
     office.fill("Небывалов Тихон: leaves", "transferred")
     assert "The draft is saved" in office.press("Save the draft")
@@ -119,6 +121,8 @@ def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
     open_year(office, monkeypatch, "2025-09-01")
     lines = "Фамилия Имя;Класс\nСказкина Алёна;8а\nПридумов Елисей;7б\n"
     office.press("Read the list", {"file": ("new.csv", lines.encode())})
+    fill_in(office, {"kind": "enrolment"})
+    say_levels(office)
     assert "lacks these pupils: Небывалов Тихон" in office.press("Add it to the draft of the new school year")
     office.press("Save the draft", unlisted="transferred")
     assert "Check the leavers: 1" in office.buttons

@@ -22,7 +22,7 @@ from pledger.workspace.model.gradebook import TERMS
 from pledger.workspace.model.pupil import Pupil, search_pupils
 from tests.browser.office_window import route_of
 from tests.support.agencies import REPOSITORY, Nodes
-from tests.support.clerks import RESULTS, Clerk, Computer
+from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.programs import english_clerk
 from tests.support.source_texts import trees
@@ -130,13 +130,13 @@ def test_england_is_not_asked_for_a_patronymic(tmp_path: Path, nodes: Nodes) -> 
         assert "Surname and first name" in office.get("add") and "patronymic" not in office.text
         office.get("import")
         office.press("Next", {"file": ("7A.csv", b"Surname,Forename,Middle name,Reg\nWren,Ida,May,7A\n")})
-        text = office.press("about column 1!C")
+        text = office.press("accept", kind="enrolment")
         assert "Middle name" in text and "patronymic" not in text.lower()
 
 
 @pytest.mark.slow
 def test_pages_and_commands_find_a_pupil_by_a_name_without_its_accent(clerk: Clerk) -> None:
-    clerk.enrol(roster="name;class\nGarcía Nadia;7а\nGarcía Luis;7б\n")
+    clerk.enrol(*AS_CLASS, "--set=class_level=7", roster="name;class\nGarcía Nadia;7а\nGarcía Luis;7б\n")
     with unlocked_office(clerk.home) as office:
         assert office.press("Find", typed="garcia").count("García") == 2
     assert len(clerk.ask("pupils", "garcia")["pupils"]) == 2

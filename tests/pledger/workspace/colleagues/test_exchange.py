@@ -280,7 +280,7 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
 def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Only a person knows whether the two pupils are the same child."""
     look(clerk, colleague)
-    roster = "Фамилия Имя Отчество;Класс\nЛужайкин Савва Ильич;7а\n"
+    roster = "name;class;class_level;entry_type;date\nЛужайкин Савва Ильич;7а;7;new;2024-09-01\n"
     for computer in (clerk, colleague):
         computer.enrol("--offline", roster=roster)  # or the second would learn of the first
     for computer in (clerk, colleague):

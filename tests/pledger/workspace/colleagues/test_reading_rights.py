@@ -186,6 +186,4 @@ def test_a_teachers_pages_offer_only_marks(clerk: Clerk, teacher: Clerk) -> None
         assert list(office.page.labels["New record"].options.values()) == ["subject_result"]
         office.get("import")
         office.press("Next", {"file": ("list.csv", "name;Кубок\nСказкина Алёна;да\n".encode())})
-        assert [*filter(None, office.page.labels["What is in this file?"].options.values())] == [
-            "subject_result"
-        ]
+        assert [*filter(None, office.page.labels["What to record"].options.values())] == ["subject_result"]

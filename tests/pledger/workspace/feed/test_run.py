@@ -10,17 +10,22 @@ import html
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import date, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from cli.terminal import prompts
 from ledger.records.record import Record, make_record
+from ledger.schema.record_types import school_year
 from node.records.read import RecordAccess
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.colleagues.exchange import add_file, exchange, file_for, read_colleagues
@@ -32,6 +37,7 @@ from pledger.workspace.sync.session import Session
 from tests.docs.guides import read_guide
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
+from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work, rename
@@ -108,7 +114,7 @@ class School:
 @pytest.fixture
 def school(new_clerk: Clerk, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> School:
     go_online(new_clerk, nodes)
-    facts = ("--set", "date=2026-09-01", "--set", "entry_type=next_year")
+    facts = ("--set", "date=2026-09-01", "--set", "entry_type=next_year", "--set", "class_level=7")
     new_clerk.type("import", NIGHTS / "class.csv", "--yes", *NOTICE_2026, *facts)
     grant(new_clerk.agency, "feed", role="feed", kinds=("contest_award", "subject_result"))
     made = School(new_clerk, clerk_of(new_clerk.agency, tmp_path / "feed", "feed"))
@@ -142,6 +148,78 @@ def outcome(answer: dict[str, Any]) -> tuple[int, int, dict[str, int]]:
     return answer["recorded"], answer["corrected"], answer["cases"]
 
 
+def moodle_recipe(folder: Path, year: int = 2026) -> tuple[list[str], list[str]]:
+    """Return the manual's options that save the mapping, and those of each night in a school year."""
+    text = MANUAL.replace("\\\n", "").replace("algebra-7.json", str(folder / "algebra-7.json"))
+    text = text.replace("2026/2027", f"{year}/{year + 1}").replace("2027-07-31", f"{year + 1}-07-31")
+    saving, nightly = re.findall(r"(?m)^curl .+ pledger import - (.+)", text)
+    return shlex.split(saving), shlex.split(nightly.replace("--source algebra-7 --unattended", ""))
+
+
+def moodle_export(school: School, value: str, entered: int = 30) -> Path:
+    """Return the export of a course in which the first pupils have a mark for the first quarter."""
+    header = (NIGHTS / "published.csv").read_text(encoding="utf-8").splitlines()[0]
+    rows = [
+        f",,{pupil},,,,,,{value if number < entered else '-'},-,0,0" for number, pupil in enumerate(PUPILS)
+    ]
+    return school.feed.file("course.csv", "\n".join([header, *rows]))
+
+
+def test_two_changes_of_year_change_no_old_mark(
+    school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The course is used again each year, and its teacher enters the new marks one by one."""
+    clock = MovedClock(monkeypatch, school.clerk.agency, nodes)
+    first = int(school_year(prompts.now().date() + timedelta(days=40))[:4])
+    saving, _ = moodle_recipe(school.feed.folder)
+    school.feed.type("import", moodle_export(school, "5"), *saving, code=4)
+    for year, value in enumerate("543", first):
+        _, nightly = moodle_recipe(school.feed.folder, year)
+        if year > first:
+            clock.go_to(date(year, 10, 1))
+            _, old = moodle_recipe(school.feed.folder, year - 1)
+            for words in (old, old[:-2], [*old[:-1], f"{year + 9}-07-31"], old[:2]):
+                school.run(moodle_export(school, value, 1), *words, code=6)
+        assert outcome(school.run(moodle_export(school, value, 1), *nightly)) == (1, 0, {})
+        assert outcome(school.run(moodle_export(school, value), *nightly)) == (29, 0, {})
+    marks = Counter((one.period, one.fields["value"]) for one in live_records(school.feed, "subject_result"))
+    assert marks == {(f"{year}/{year + 1}", value): 30 for year, value in enumerate("543", first)}
+
+
+def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(school: School) -> None:
+    """A reading whose period is in columns goes on as before."""
+    old = ("--reading", NIGHTS / "published-0.1.0.json")
+    assert "--until DAY" in school.run(moodle_export(school, "5"), *old, code=6)["text"]
+    assert school.feed.records() == []
+    assert outcome(school.run(moodle_export(school, "5"), *old, "--until", str(prompts.now().date()))) == (
+        30,
+        0,
+        {},
+    )
+    assert school.record("M-001", "Алгебра", "q1") is not None
+    night = school.run(
+        NIGHTS / "night1.csv", "--reading", NIGHTS / "night1-0.1.0.json", source="other", code=3
+    )
+    assert night["recorded"] == 90
+
+
+def test_corrections_are_counted_over_30_days(
+    school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def rows(changed: int) -> list[object]:
+        return [mark(pupil, "5" if number < changed else "4") for number, pupil in enumerate(PUPILS)]
+
+    clock = MovedClock(monkeypatch, school.clerk.agency, nodes)
+    school.lines(rows(0))
+    assert outcome(school.lines(rows(2))) == (0, 2, {})
+    clock.later(29)
+    assert outcome(school.lines(rows(3))) == (0, 1, {})
+    assert outcome(school.lines(rows(4), code=4)) == (0, 0, {"held": 1})
+    school.lines(rows(3))
+    clock.later(2)
+    assert outcome(school.lines(rows(5))) == (0, 2, {})
+
+
 def test_ten_nights_of_a_real_moodle(school: School) -> None:
     reading = school.feed.folder / "reading.json"
     school.feed.type("import", NIGHTS / "night1.csv", "--dry-run", "--save-reading", reading)
@@ -173,12 +251,10 @@ def test_ten_nights_of_a_real_moodle(school: School) -> None:
     assert night("night-hidden.csv", 3) == (0, 0, {"missing": 30})
     assert night("night7.csv") == (0, 0, {}) and school.looks == []
 
-    published = school.feed.folder / "published.json"
-    answers = " ".join(re.findall(r"--set \S+", MANUAL)).split()
-    school.feed.type(
-        "import", NIGHTS / "published.csv", "--dry-run", "--save-reading", published, *answers, code=4
-    )
-    answer = school.run(NIGHTS / "published.csv", "--reading", published, source="algebra-7", code=3)
+    saving, nightly = moodle_recipe(school.feed.folder)
+    nightly[-1] = str(prompts.now().date() + timedelta(days=1))
+    school.feed.type("import", NIGHTS / "published.csv", *saving, code=4)
+    answer = school.run(NIGHTS / "published.csv", *nightly, source="algebra-7", code=3)
     assert answer["unchanged"] == 28
     assert outcome(answer) == (0, 0, {"conflict": 1, "pupil": 1}), (
         "an older export does not undo another source"
@@ -369,6 +445,7 @@ def test_the_manuals_recipe_for_psql_runs_against_postgresql(
     variables = {"PATH": path, "JOURNAL_DATABASE": database, "PGCLIENTENCODING": "UTF8"}
     environment = {**os.environ, **school.feed.environment(), **variables, "PYTHONPATH": str(REPOSITORY)}
     [query], [recipe] = re.findall("```sql\n(.+?)```", MANUAL, re.DOTALL), re.findall("(?m)^psql .+", MANUAL)
+    recipe = recipe.replace("2027-07-31", str(prompts.now().date() + timedelta(days=1)))
     (folder / "marks.sql").write_text(query, encoding="utf-8")
 
     def run_recipe() -> int:

@@ -6,7 +6,6 @@ import pytest
 
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.colleagues.exchange import add_file, file_for
-from pledger.workspace.importing.memory import ImportMemory
 from pledger.workspace.importing.preview import school_of
 from pledger.workspace.model.pupil import search_pupils
 from pledger.workspace.store.database import writing
@@ -113,7 +112,7 @@ def test_a_name_in_a_file_means_the_newer_portfolio_of_a_pupil_who_came_back(off
     leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
     offline_clerk.enrol("--offline", roster=BACK)
     with at_work(offline_clerk) as session:
-        found = school_of(session, ImportMemory()).pupils.called("Небывалов Тихон")
+        found = school_of(session).pupils.called("Небывалов Тихон")
     assert [pupil.local_id for pupil in found] == ["7a-02"]
 
 

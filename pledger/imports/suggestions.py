@@ -1,0 +1,130 @@
+"""Suggests the meanings of columns whose headers match exactly. A suggestion signs nothing by itself.
+
+An unknown header costs one choice, and only in the first file that has it. So add no word to mend a file.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, lru_cache
+
+from ledger.schema.record_types import ACHIEVEMENTS, Kind
+from pledger.i18n import LANGUAGES, in_language
+from pledger.imports.layout import Column, Layout
+from pledger.imports.questions import MARKS, PLACE, SUBJECT, VALUE, Answers, Key, SchoolData, meanings_of
+from pledger.imports.words import plain, term_of
+from pledger.spoken import texts
+
+_PUPIL = "ученика?|учащ(?:ийся|егося|иеся)|обучающ(?:ийся|егося)|участника?|ребен(?:ок|ка)|students?|pupils?"
+_HEADERS = {
+    "name": f"{_PUPIL}|фио|ф и о|фамилия (?:и )?имя(?: отчество)?|фамилия и о|фамилия инициалы"
+    "|name|eleve|nom",
+    "surname": "фамилия|last name|family name|nachname",
+    "first_name": "имя|given name|forename|prenom|vorname",
+    "patronymic": "отчество",
+    "local_id": "личный номер|id|id number|number|admission number|upn",
+    "class": "form|reg|homeroom|tutor group|classe|klasse",
+    "class_level": "параллель|year group|grade level",
+    "letter": "литера",
+    SUBJECT: "предметы?|дисциплина|course|fach",
+    "term": "четверть|триместр|полугодие|semester",
+    "school_year": "уч год|academic year",
+    VALUE: "(?:итоговая )?(?:оценка|отметка)|итог|(?:final )?(?:grade|mark)",
+    "date": "дата|date",
+    "title": "мероприятие|олимпиада|конкурс|contest",
+    "result": "награда|диплом|award",
+    PLACE: "место|place",
+}
+"""Meaning to its usual headers, beside the names that our own pages and downloads have."""
+
+
+@cache
+def _own_names() -> Mapping[str, frozenset[str]]:
+    names = dict[str, set[str]]()
+    for name, label in {**texts()["label"], "kind": "kind"}.items():
+        for text in (name, *(in_language(label, language) for language in LANGUAGES)):
+            names.setdefault(plain(text), set()).add(name)
+    return {text: frozenset(found) for text, found in names.items()}
+
+
+def own_meaning(header: str, kind: Kind) -> str:
+    """Return the meaning whose code or label a header is, or ""."""
+    names = _own_names().get(plain(header), frozenset())
+    return next((meaning for meaning in meanings_of(kind) if meaning in names), "")
+
+
+@lru_cache(maxsize=8192)
+def meanings_called(header: str) -> frozenset[str]:
+    """Return the meanings that a whole header names. A word for the pupil may stand beside it."""
+    said = " ".join(re.findall(r"\w+", plain(header))) if ":" not in header else ""
+    forms = (said, re.sub(rf"^(?:{_PUPIL}) | (?:{_PUPIL})$", "", said))
+    usual = {name for name, pattern in _HEADERS.items() for form in forms if re.fullmatch(pattern, form)}
+    return frozenset(usual).union(*(_own_names().get(form, ()) for form in forms))
+
+
+def suggest(layouts: Sequence[Layout], school: SchoolData, answers: Answers) -> dict[Key, str]:
+    """Return the answers that exact headers and headings suggest, where ``answers`` has none."""
+    kind, suggested = school.kinds.get(answers.get(("kind", ""), ""), school.kinds[MARKS]), dict[Key, str]()
+    for layout in layouts:
+        grid, mapping = layout.grid, layout.mapping
+        taken = {column.meaning for column in mapping.columns} - {VALUE}
+        found = _for_columns(layout.columns, kind, school)
+        free = {
+            column.about
+            for column in layout.columns
+            if not column.meaning and found.get(("column", column.about)) not in taken
+        }
+        suggested |= {
+            key: value
+            for key, value in found.items()
+            if key[1] in free and not answers.get(("column", key[1]))
+        }
+        for rows in {rows[-1]: rows for rows in layout.lines.headings.values()}.values():
+            cells = [text for row in rows for text in grid.texts(row)]
+            suggested[mapping.headings, grid.about_row(rows[-1])] = _for_heading(
+                cells, mapping.headings, school
+            )
+    return {key: value for key, value in suggested.items() if value and not answers.get(key)}
+
+
+def _for_columns(columns: Sequence[Column], kind: Kind, school: SchoolData) -> dict[Key, str]:
+    """Return the answers that the headers suggest. Of two columns for one field, neither is suggested."""
+    found = {column.about: dict(_for_column(column, kind, school)) for column in columns if not column.why}
+    meanings = (said.get("column") for said in found.values() if said.keys() == {"column"})
+    counts = Counter("result" if meaning == PLACE else meaning for meaning in meanings)
+    doubtful = {meaning for meaning, count in counts.items() if count > 1}
+    doubtful |= {PLACE} if "result" in doubtful else set()
+    doubtful |= {"name"} if counts["surname"] and counts["first_name"] else set()
+    is_by_header = any(len(said) > 1 for said in found.values())
+    doubtful |= {VALUE} if is_by_header else set()  # beside subjects or terms, it may be their total
+    return {
+        (name, about): value
+        for about, said in found.items()
+        if len(said) > 1 or said.get("column") not in doubtful
+        for name, value in said.items()
+    }
+
+
+def _for_heading(cells: Sequence[str], field: str, school: SchoolData) -> str:
+    """Return the only pupil or subject that is a whole phrase of a heading, such as ``Pupil: Ada Byron``."""
+    phrases = [phrase.strip() for text in cells for phrase in re.split("[:,;]", text)]
+    pupils = {pupil.local_id for phrase in phrases for pupil in school.pupils.called(phrase)}
+    found = {"pupil": pupils, SUBJECT: set(map(school.subjects.find, phrases)) - {""}}.get(field, set())
+    return min(found) if len(found) == 1 else ""
+
+
+def _for_column(column: Column, kind: Kind, school: SchoolData) -> Iterator[tuple[str, str]]:
+    facts = {SUBJECT: [*map(school.subjects.find, column.header)], "term": [*map(term_of, column.header)]}
+    lines = zip(column.header, *facts.values(), strict=True)
+    is_known = all(
+        subject or term or meanings_called(line) & {VALUE, SUBJECT} for line, subject, term in lines
+    )
+    named = {name: value for name, values in facts.items() for value in values if value}
+    if kind.name == MARKS and is_known and named:
+        yield from {"column": VALUE, **named}.items()
+    elif column.header and all(map(meanings_called, column.header)):
+        called = meanings_called(column.header[-1])
+        called |= {"category"} if SUBJECT in called and kind.name in ACHIEVEMENTS else set()
+        yield from [("column", meaning) for meaning in meanings_of(kind) if meaning in called][:1]
