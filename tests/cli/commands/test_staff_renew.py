@@ -119,7 +119,8 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
     with unlocked_office(new_clerk.home) as office:
         office.get("add")
         office.fill("Class", "7а")
-        text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, name="Лужайкин Савва")
+        child = {"name": "Лужайкин Савва", "date": "2024-09-01", "entry_type": "new"}
+        text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, **child)
     assert "Your rights have ended." in text and "author.late" not in text
     typed = new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes", code=None)
     assert "your grant has ended: have the registrar" in " ".join(typed.output.split())
