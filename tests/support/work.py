@@ -9,6 +9,7 @@ Only lines in this thread count. A line counts once however much it does in C, s
 
 from __future__ import annotations
 
+import gc
 import sys
 import tracemalloc
 from collections import Counter
@@ -39,12 +40,16 @@ def steps_by_function(work: Work) -> Counter[str]:
         steps[frame.f_code] += 1
         return count
 
-    before = sys.gettrace()
+    # The collector would run the finalizers of earlier tests' garbage at some point of the work, and they would count.
+    before, was_collecting = sys.gettrace(), gc.isenabled()
+    gc.disable()
     sys.settrace(count)
     try:
         work()
     finally:
         sys.settrace(before)
+        if was_collecting:
+            gc.enable()
     found = Counter[str]()
     for code, number in steps.items():
         found[f"{code.co_filename.removeprefix(ROOT)}:{code.co_qualname}"] += number
