@@ -14,6 +14,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -79,6 +80,9 @@ class School:
     def meet(self) -> None:
         with at_work(self.clerk) as session:
             exchange(session)
+            folder = Path(read_colleagues(session.store).folder)
+        for path in folder.glob("*/*"):  # the file system does not follow a moved clock
+            os.utime(path, (time.time(), time.time()))
 
     def decide(self, reason: str, decision: Decision) -> None:
         with at_work(self.clerk) as session:
@@ -182,8 +186,10 @@ def test_two_changes_of_year_change_no_old_mark(
                 school.run(moodle_export(school, value, 1), *words, code=6)
         assert outcome(school.run(moodle_export(school, value, 1), *nightly)) == (1, 0, {})
         assert outcome(school.run(moodle_export(school, value), *nightly)) == (29, 0, {})
-    marks = Counter((one.period, one.fields["value"]) for one in live_records(school.feed, "subject_result"))
-    assert marks == {(f"{year}/{year + 1}", value): 30 for year, value in enumerate("543", first)}
+    for computer in (school.feed, school.clerk):
+        records = live_records(computer, "subject_result")
+        marks = Counter((record.period, record.fields["value"]) for record in records)
+        assert marks == {(f"{year}/{year + 1}", value): 30 for year, value in enumerate("543", first)}
 
 
 def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(school: School) -> None:
