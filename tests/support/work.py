@@ -40,7 +40,7 @@ def steps_by_function(work: Work) -> Counter[str]:
         steps[frame.f_code] += 1
         return count
 
-    # The collector would run the finalizers of earlier tests' garbage at some point of the work, and they would count.
+    # The collector would run the finalizers of earlier tests' garbage in between, and they would count.
     before, was_collecting = sys.gettrace(), gc.isenabled()
     gc.disable()
     sys.settrace(count)
