@@ -40,11 +40,11 @@ cells.forEach((cell, place) => cell.addEventListener("keydown", (event) => {
   next.select();
 }));
 // The form of an import shows the fields and meanings of the chosen kind.
-document.querySelector("#form #kind")?.addEventListener("change", ({target}) => {
+document.querySelectorAll("#form #kind").forEach((kind) => kind.addEventListener("change", () => {
   for (const part of document.querySelectorAll("[data-kinds]")) {
-    part.hidden = !part.dataset.kinds.split(" ").includes(target.value);
+    part.hidden = !part.dataset.kinds.split(" ").includes(kind.value);
   }
-});
+}));
 
 // Once the office is locked or has ended, no page shows what it had. Back loads a page anew. The page of a locked
 // office goes when it has ended: browsers keep a passphrase that nobody took, and send it again.
