@@ -15,7 +15,7 @@ from cli.terminal.prompts import with_session
 from pledger.drafts.facts import fact_schemas
 from pledger.i18n import current, headings, say
 from pledger.spoken import spoken
-from pledger.workspace.model.pupil import Pupil, search_pupils
+from pledger.workspace.model.pupil import Pupil, in_order, search_pupils
 from pledger.workspace.store.folder import open_workspace
 from pledger.workspace.sync.session import Session
 
@@ -27,7 +27,7 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
     """List the pupils in this computer's class register, or search for some. Needs no network."""
     everybody = session.register.pupils.values()
     found = search_pupils(everybody, " ".join(words)) if words else everybody
-    pupils = sorted(found, key=lambda pupil: (pupil.level_number, pupil.class_name, pupil.name))
+    pupils = in_order(found)
     rows = [(" · ".join(pupil.numbers), pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
     nobody = say("Nobody is found.") if everybody else say("Nobody is enrolled yet: see pledger enrol --help")
     table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)

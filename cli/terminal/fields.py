@@ -12,6 +12,7 @@ from pledger.drafts.rows import UNIT_FIELD, Draft
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.spoken import spoken, value_text
+from pledger.workspace.model.pupil import in_order
 from pledger.workspace.recording.submit import typed_draft
 from pledger.workspace.store.register import Register
 from pledger.workspace.sync.session import Session
@@ -56,7 +57,7 @@ def ask_kind(record_schema: RecordSchema) -> str:
 
 def ask_pupil(register: Register) -> str:
     """Return the local id of the pupil whom a person chooses; "" for no answer."""
-    pupils = (pupil for pupil in register.pupils.values() if pupil.is_here)
+    pupils = in_order(pupil for pupil in register.pupils.values() if pupil.is_here)
     choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name} ({pupil.local_id})" for pupil in pupils}
     return output.ask_choice(say("Which pupil?"), choices) if choices else ""
 

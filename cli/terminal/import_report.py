@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 
 from cli.terminal.answer import Part, Table
+from pledger.drafts.names import sort_key
 from pledger.i18n import headings, say, translated
 from pledger.imports.account import Account
 from pledger.imports.grid import number_of
@@ -108,15 +109,9 @@ def value_lines(preview: Preview) -> Iterator[str]:
             texts = (
                 value_text(name, value, {})
                 + (f" (\N{MULTIPLICATION SIGN}{count})" if len(counts) > 1 else "")
-                for value, count in sorted(counts.items(), key=lambda pair: _in_order(pair[0]))
+                for value, count in sorted(counts.items(), key=lambda pair: sort_key(pair[0]))
             )
             yield f"{spoken('label', name)}: {'; '.join(texts)}"
-
-
-def _in_order(value: object) -> tuple[int, str]:
-    """Return a sort key that puts 9 before 10."""
-    text = str(value)
-    return len(text) if text.isdecimal() else 0, text
 
 
 def records_table(preview: Preview) -> Table:

@@ -1,4 +1,4 @@
-"""Compares names of people and of classes, and finds the pupils that a text names.
+"""Compares and sorts names of people and of classes, and finds the pupils that a text names.
 
 Two lists can write the same name differently. The comparison ignores spaces, case, ё or е, the kind of
 hyphen, apostrophes, the Unicode form, and Latin or Russian letters that look the same. Either of the two
@@ -90,6 +90,64 @@ def plain_name(name: str) -> str:
     if not text.isprintable():
         text = "".join(sign for sign in text if unicodedata.category(sign) != "Cf")
     return _HYPHEN.sub("-", _APOSTROPHE.sub("", text)).casefold().replace("ё", "е")
+
+
+_WITHOUT_ACCENT = str.maketrans(
+    {
+        "ł": "l",
+        "ø": "o",
+        "đ": "d",
+        "ð": "d",
+        "ħ": "h",
+        "\N{LATIN SMALL LETTER DOTLESS I}": "i",
+        "æ": "ae",
+        "œ": "oe",
+    }
+)
+"""Letters that Unicode does not split into a base and an accent."""
+_FOLLOWING = {
+    "а": "ӑә",
+    "г": "ґғ",
+    "е": "ӗє",
+    "ж": "җ",
+    "з": "ҙ",
+    "и": "іїй",
+    "к": "қҡ",
+    "н": "ң",
+    "о": "ӧө",
+    "с": "ҫ",
+    "у": "ўӳұү",
+    "х": "һ",
+}
+"""Cyrillic letters, each with the letters that come after it although Unicode has them elsewhere, or splits
+them into a base and an accent."""
+_IN_ALPHABET = str.maketrans(
+    {
+        letter: f"{before}\uffff{place}"
+        for before, letters in _FOLLOWING.items()
+        for place, letter in enumerate(letters)
+    }
+)
+
+
+def without_accents(text: str) -> str:
+    """Return a text in small letters without its accents."""
+    letters = unicodedata.normalize("NFD", text).translate(_WITHOUT_ACCENT)
+    return "".join(letter for letter in letters if not unicodedata.combining(letter))
+
+
+@lru_cache(maxsize=8192)
+def sort_key(name: str) -> tuple[str, str]:
+    """Return the key by which all names of people, classes and subjects are sorted.
+
+    Öztürk stands among the names with O, Ёлкина among those with Е, and "Group 2" before "Group 10". Case,
+    apostrophes and hyphens decide only between names that are otherwise equal.
+
+    Rejected: the system's locale, because colleagues would get different orders; and pyuca, which has had no
+    release since 2017 and parses the whole Unicode table in each run.
+    """
+    words = (without_accents(word.translate(_IN_ALPHABET)) for word in words_of(name))
+    return re.sub(r"[0-9]+", lambda number: number[0].zfill(9), " ".join(words)), name
 
 
 def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:

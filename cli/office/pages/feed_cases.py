@@ -12,6 +12,7 @@ from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.schema.record_types import check_fields
 from ledger.sentence import Sentence, unpack
+from pledger.drafts.names import sort_key
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.spoken import spoken
@@ -113,7 +114,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
         of_reason = [listed for listed in cases if listed.case.reason == reason]
         rows = [row for source, case in of_reason[:SHOWN_MAX] if (row := _shown(view, source, case))]
         if rows:
-            rows.sort(key=lambda row: (row.pupil, row.in_journal, row.in_ledger))
+            rows.sort(key=lambda row: (sort_key(row.pupil), row.in_journal, row.in_ledger))
             groups.append(
                 {
                     "reason": reason,

@@ -10,6 +10,7 @@ from cli.office.web.answers import Answer, GoTo, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.days import day_of
+from pledger.drafts.names import sort_key
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.spoken import spoken
@@ -46,7 +47,7 @@ def _shown(view: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
         )
         for case in cases
     ]
-    return sorted(shown, key=lambda row: (row.case.is_kept, row.class_name, row.pupil))
+    return sorted(shown, key=lambda row: (row.case.is_kept, sort_key(row.class_name), sort_key(row.pupil)))
 
 
 @routes.get("hidden")

@@ -20,7 +20,7 @@ from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import SchoolClass, given_mark, mark_fields
-from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.model.pupil import Pupil, in_order
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, Corrector, check_corrections
 from pledger.workspace.recording.typed import TypedList, check_typed, record_typed
 from pledger.workspace.store.subjects import marks_of
@@ -234,7 +234,9 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
     if kind not in achievement_kinds(view):
         return NOTHING
     ticked, typed = set(" ".join(request.texts("chosen")).split()), typed_in(request)
-    pupils = [pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked]
+    pupils = in_order(
+        pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked
+    )
     if not (typed and pupils) or request.text("change"):
         return _achievement_page(office, request, ticked, ())
     values = {f"{FIELD}{name}": text for name, text in typed.items()}

@@ -8,7 +8,7 @@ from datetime import date
 from functools import partial
 
 from cli.office.pages.enrolment import last_notice, shown_notice
-from cli.office.pages.pupils import class_address, class_of, in_order
+from cli.office.pages.pupils import class_address, class_of
 from cli.office.pages.signing import ProposalTexts, propose, refusal_text, refuse
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page
 from cli.office.web.errors import ErrorMessage, describe_error
@@ -23,7 +23,7 @@ from pledger.drafts.rows import Draft, WriterContext
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.workspace.model.gradebook import SchoolClass
-from pledger.workspace.model.pupil import Pupil, class_text, some_of
+from pledger.workspace.model.pupil import Pupil, class_text, in_order, some_of
 from pledger.workspace.pupils.class_moves import Move, check_enrolments_unchanged, draft_move
 from pledger.workspace.pupils.enrolment import draft_leaving, read_enrolment, record_enrolment
 from pledger.workspace.pupils.new_year import (

@@ -11,6 +11,7 @@ from cli.office.web.routes import Job, Routes, kept_as
 from cli.office.web.state import Office
 from ledger.days import day_number, day_of
 from ledger.records.requests import slip_number
+from pledger.drafts.names import sort_key
 from pledger.i18n import say
 from pledger.protocol.restore import SlipList
 from pledger.workspace.catch_up import catch_up
@@ -46,12 +47,13 @@ def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
 def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str, str]]:
     """Return the name and the page of each pupil. A pupil whom the class register lacks has no page."""
     pupils = [view.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
-    return sorted(
+    rows = (
         (f"{pupil.name}, {pupil.class_name}", f"{path_of(pupil)}/paper")
         if pupil
         else (say("A pupil who is not in your class register"), "")
         for pupil in pupils
     )
+    return sorted(rows, key=lambda row: sort_key(row[0]))
 
 
 @routes.post("restore/slips")
@@ -62,9 +64,8 @@ def show_slips(office: Office, request: PageRequest) -> Job:
     catch_up(session, "receipts")
     listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
     rows = [(*_pupils(view, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
-    return page(
-        "slip_list.html", title=say("The slips of the school"), rows=sorted(rows), listed=office.keep(listed)
-    )
+    rows.sort(key=lambda row: (sort_key(row[0]), row[2]))
+    return page("slip_list.html", title=say("The slips of the school"), rows=rows, listed=office.keep(listed))
 
 
 @routes.post("restore/confirm", kept_as("listed", SlipList))

@@ -9,6 +9,7 @@ from cli.office.parts.fields import line_about
 from cli.office.web.state import Office
 from ledger.records.record import Record
 from ledger.schema.record_types import RecordSchema
+from pledger.drafts.names import sort_key
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import DUE, given_mark, is_term_mark, stay_on
 from pledger.workspace.model.pupil import Pupil
@@ -91,7 +92,7 @@ def yearly_marks(records: Iterable[Record]) -> YearlyMarks:
     marks = [(mark, record) for record in records if (mark := given_mark(record))]
     subjects: dict[str, dict[str, Record]] = {}
     # The codes of terms are in the order of time, and "year" comes after them all.
-    for mark, record in sorted(marks, key=lambda pair: (pair[0].subject.casefold(), pair[0].term)):
+    for mark, record in sorted(marks, key=lambda pair: (sort_key(pair[0].subject), pair[0].term)):
         subjects.setdefault(mark.subject, {})[record.period] = record
     return YearlyMarks(years=sorted({record.period for _, record in marks}), subjects=subjects)
 

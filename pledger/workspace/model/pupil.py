@@ -9,7 +9,6 @@ earlier state has to be stored. The node says which families want no optional re
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,7 +20,7 @@ from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault, clean, look_of
-from pledger.drafts.names import is_called, level_in, own_words, plain_name
+from pledger.drafts.names import is_called, level_in, own_words, plain_name, sort_key, without_accents
 from pledger.drafts.rows import SimilarIds
 from pledger.i18n import say, say_word
 
@@ -32,25 +31,35 @@ def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
     Accents make no difference, because few keyboards have them.
     """
     wanted = plain_name(clean(typed))
-    words = _without_accents(wanted).split()
+    words = without_accents(wanted).split()
     return [
         pupil
         for pupil in pupils
         if words
         and (
             wanted in map(plain_name, (*pupil.numbers, pupil.class_name))
-            or all(word in _without_accents(plain_name(pupil.name)) for word in words)
+            or all(word in without_accents(plain_name(pupil.name)) for word in words)
         )
     ]
 
 
-_WITH_STROKE = str.maketrans("łøđħ\N{LATIN SMALL LETTER DOTLESS I}", "lodhi")
-"""Letters that Unicode does not split into a base and an accent."""
+def in_order(pupils: Iterable[Pupil]) -> list[Pupil]:
+    """Return pupils sorted by year of study, class and name. Pupils who have left come last."""
+    return sorted(
+        pupils,
+        key=lambda pupil: (
+            not pupil.is_here,
+            pupil.school,
+            pupil.level_number,
+            sort_key(pupil.class_name),
+            sort_key(pupil.name),
+        ),
+    )
 
 
-def _without_accents(text: str) -> str:
-    letters = unicodedata.normalize("NFD", text).translate(_WITH_STROKE)
-    return "".join(letter for letter in letters if not unicodedata.combining(letter))
+def by_name(pupil: Pupil) -> tuple[str, str]:
+    """Return the key that sorts pupils by name."""
+    return sort_key(pupil.name)
 
 
 def by_number(pupils: Iterable[Pupil]) -> dict[str, Pupil]:

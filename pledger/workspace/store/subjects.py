@@ -20,6 +20,7 @@ from ledger.schema.line import line_key, line_problem
 from ledger.schema.record_types import OWN_SCALE, Kind
 from ledger.sentence import Sentence
 from pledger.drafts.curricula import curricula
+from pledger.drafts.names import sort_key
 from pledger.drafts.values import listed_mark
 from pledger.drafts.wording import Finding
 from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
@@ -39,6 +40,11 @@ class SchoolLists:
 
     subjects: tuple[str, ...] = ()
     marks: tuple[str, ...] = ()
+
+    @property
+    def sorted_subjects(self) -> list[str]:
+        """The subjects in alphabetical order."""
+        return sorted(self.subjects, key=sort_key)
 
     def subject(self, text: str) -> str:
         """Return the listed subject that a text names, also by another of its names; "" if there is none."""
