@@ -30,6 +30,7 @@ from ledger.records.slip import (
     slip_key,
 )
 from ledger.schema.record_types import school_year
+from pledger.client.networks import is_on_loopback
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
@@ -45,7 +46,6 @@ CERTIFICATE_DAYS = 365
 """A certificate works until the last end of a month within so many days, as the links of families do."""
 UNPRINTED = SealedValue("unprinted_slips", frozenset[str])
 OPENED = SealedValue("opened_slips", frozenset[str])
-_LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -193,15 +193,15 @@ def address_for_families(session: Session) -> str:
     """Return the https address of the node, as signed in the agency's newest card.
 
     The address in the workspace is not used. A person typed that address, and it could lead to a false page
-    that stores the family's secrets. Raises `Usage` if there is no https address, or no current card.
+    that stores the family's secrets. A loopback address is the last resort, for trying the program out:
+    whoever prints it has to be warned. Raises `Usage` without such an address, or a current card.
     """
     cards, target = session.follow().cards, session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None
     if card is None or card.number < target.card:
         raise Usage("no slip is printed: the node does not show the newest card that its agency has signed")
-    for url in card.urls:
-        parts = urlsplit(url)
-        if parts.scheme == "https" or parts.hostname in _LOOPBACK:
+    for url in sorted(card.urls, key=is_on_loopback):
+        if urlsplit(url).scheme == "https" or is_on_loopback(url):
             return url.rstrip("/")
     signed = ", ".join(card.urls) or "-"
     raise Usage(

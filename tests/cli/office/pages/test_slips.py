@@ -10,8 +10,8 @@ import pytest
 from cli.terminal.options import now
 from ledger.records.requests import number_of
 from pledger.workspace.families.slips import OPENED, without_slip
-from tests.support.clerks import Computer
-from tests.support.office_client import OfficeClient
+from tests.support.clerks import Clerk, Computer
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.staff_workspace import PASSPHRASE
 
 
@@ -71,3 +71,11 @@ def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, of
     assert not without_slip(store, [first, *others], today)
     OPENED.write(store, frozenset([first.slip]))
     assert without_slip(store, [first, *others], today + timedelta(days=366)) == others
+
+
+@pytest.mark.slow
+def test_slips_with_a_loopback_address_come_with_a_warning(clerk: Clerk) -> None:
+    with unlocked_office(clerk.home) as office:
+        office.get("classes")
+        office.press("7а: make and print 2")
+        assert "127.0.0.1" in office.text and "data-loopback" in office.html
