@@ -27,7 +27,7 @@ _IN_WORDS = re.compile(
 )
 _PASSED = {
     **dict.fromkeys(("зач", "зач.", "зачет", "зачтено", "pass", "passed"), "pass"),
-    **dict.fromkeys(("незач", "незач.", "незачет", "не зачтено", "fail", "failed"), "fail"),
+    **dict.fromkeys(("незач", "незач.", "незачет", "не зачтено", "fail", "failed", "not passed"), "fail"),
 }
 _NO_MARK = re.compile(
     r"|н|нб|н/б|н/я|б|у|уп|п|о|оп|н/а|на|осв(?:об)?\.?|x|х|ex|n/a|na|abs\.?|disp\.?"

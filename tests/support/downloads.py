@@ -14,7 +14,7 @@ from pledger.spoken import texts
 
 
 def rows_of(data: bytes, language: Language = "en") -> list[dict[str, str]]:
-    """Return the rows of a CSV file or of all sheets, with codes for headers and kinds, and no empty cell."""
+    """Return the rows of a CSV file or of all sheets, with codes in place of words, and no empty cell."""
     if data.startswith(b"PK"):
         sheets = openpyxl.load_workbook(io.BytesIO(data))
         return [row for sheet in sheets for row in _rows(sheet.iter_rows(values_only=True), language)]
@@ -29,10 +29,15 @@ def _rows(lines: Iterable[Sequence[object]], language: Language) -> list[dict[st
     header, *body = [*lines] or [[]]
     rows = [
         {
-            fields[str(title)]: str(cell)
+            fields[str(title)]: _code_of(fields[str(title)], str(cell), language)
             for title, cell in zip(header, line, strict=True)
             if cell not in (None, "")
         }
         for line in body
     ]
     return [row | {KIND: kinds[row[KIND]]} for row in rows]
+
+
+def _code_of(field: str, cell: str, language: Language) -> str:
+    words: dict[str, str] = texts()["word"].get(field, {})
+    return next((code for code, word in words.items() if in_language(word, language) == cell), cell)

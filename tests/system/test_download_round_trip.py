@@ -14,7 +14,7 @@ import pytest
 
 from cli.terminal.options import now
 from ledger.schema.record_types import default_schema_json, school_year
-from pledger.i18n import Language
+from pledger.i18n import Language, in_language
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, colleague_of, grant
 from tests.support.downloads import rows_of
@@ -99,8 +99,11 @@ def test_a_class_goes_out_and_comes_back(
     for path in (table, workbook, colleague.file("saved.csv", saved_by_a_spreadsheet(table.read_bytes()))):
         assert colleague.ask("import", path)["is_unchanged_download"]
 
-    without_checksums = re.sub(r'("t1".*)"c[0-9a-f-]{21}"', r"\1", table.read_text(encoding="utf-8-sig"))
-    next_term = colleague.file("next.csv", without_checksums.replace('"t1"', '"t2"'))
+    first, second = (f'"{in_language(term, language)}"' for term in ("term 1", "term 2"))
+    without_checksums = re.sub(
+        rf'({first}.*)"c[0-9a-f-]{{21}}"', r"\1", table.read_text(encoding="utf-8-sig")
+    )
+    next_term = colleague.file("next.csv", without_checksums.replace(first, second))
     assert "left out: 30." in colleague.type("import", next_term, "--yes").stderr, "the attendance"
     colleague.type("import", next_term, "--set", "kind=attendance_summary", "--yes")
     added = Counter((record.kind, record.fields["term"]) for record in colleague.records())

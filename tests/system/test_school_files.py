@@ -55,7 +55,12 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         office.get("subjects")
         office.press("Add the marks", marks="Emerging\nDeveloping\nSecure\nMastering")
         for name, form, words, count in (
-            ("autumn-grades.xlsx", MARKS | GRADES, {"«6+»": "6"}, 838),
+            (
+                "autumn-grades.xlsx",
+                MARKS | GRADES,
+                {"«6+»": "6", "«Food Preparation & Nutrition»": "yes"},
+                838,
+            ),
             ("attendance-autumn-2026.csv", ATTENDANCE | SESSIONS, {}, 90),
             ("awards-autumn.csv", AWARDS, {"Record these rows?": "yes"}, 6),
             ("ks3-art-9a.csv", MARKS | {"scale": "own"}, {}, 30),

@@ -175,7 +175,7 @@ def test_the_period_in_a_reading_of_release_0_1_0_is_named_and_not_used(computer
 
 def test_options_alone_read_a_file_without_a_known_word(computer: Computer) -> None:
     text = "Бряк;Шмяк;Хрю;Му\n4;Алёна;Сказкина;2+\n5;Тихон;Небывалов;3\nСказкина Алёна;;;5\n"
-    layout = "kind=subject_result header=1 last=3 names=C,B marks=D value:2+=2 term=q1"
+    layout = "kind=subject_result header=1 last=3 names=C,B marks=D value:2+=2 term=q1 wording=yes"
     options = [f"--set={answer}" for answer in (*layout.split(), "subject_title=Татарская литература")]
     value = imported(computer, text, *options, *FIELDS[2:])
     assert value["account"] == {"rows": 4, "taken": 2, "asked": 0, "left_out": 2}

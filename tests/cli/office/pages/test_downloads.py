@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import io
+import re
 import shutil
 from pathlib import Path
 
 import openpyxl
 import pytest
 
+from pledger.i18n import Language
 from pledger.workspace.store.download_notes import read_downloads
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, colleague_of, live_records
+from tests.support.clerks import RESULTS, Clerk, colleague_of, live_records
 from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -105,3 +107,21 @@ def test_an_erasure_names_a_saved_proof_and_a_file_for_a_colleague(clerk: Clerk)
         clerk.type("outbox", "send")
     named = [Path(note.name).suffix for note in read_downloads(clerk.store) if note.has_erased]
     assert named == [".json", ".pledger"]
+
+
+@pytest.mark.parametrize(("language", "other"), [("en", "ru"), ("ru", "en")])
+def test_a_download_has_words_that_any_language_reads_back(
+    clerk: Clerk, language: Language, other: Language
+) -> None:
+    """Without its checksums the file is read cell by cell, and the node must know each record."""
+    failed = RESULTS.replace("Алгебра;ru5;5", "Музыка;pass_fail;fail")
+    clerk.type("import", clerk.file("music.csv", failed), "--yes")
+    path = clerk.folder / "7a.csv"
+    clerk.type("portfolio", "--class", "7а", "--only", "marks", "-o", path, "--lang", language)
+    text = path.read_text("utf-8-sig")
+    assert not {"q1", "ru5", "pass_fail", "fail", "term"} & set(re.findall('"([^"]*)"', text))
+    signed = len(clerk.entries())
+    clerk.type("import", path, "--yes", "--lang", other)
+    path.write_text(re.sub(r'"c[0-9a-f]{10}-[0-9a-f]{10}"', '""', text), "utf-8")
+    assert clerk.ask("import", path, "--yes", "--lang", other)["node"]["recorded"] == 3
+    assert len(clerk.entries()) == signed

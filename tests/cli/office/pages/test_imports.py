@@ -192,7 +192,8 @@ def test_any_part_of_the_reading_can_be_set_on_the_page(computer: Computer, offi
     assert "give the numbers of rows" in office.press(UPDATE, None, **{"last:1!": "3", "first:1!": "?"})
     answer(office, {"«2+»": "2"})
     office.press("about row 1!3")
-    text = office.press("Change it", None, **{"pupil:1!3": "7a-02"})
+    office.press("Change it", None, **{"pupil:1!3": "7a-02"})
+    text = answer(office, {"«Чувашский язык»": "yes"})
     assert "4 rows: 2 taken, 2 left out" in text and "Subject: Чувашский язык" in text
     office.press("Sign 2 marks")
     assert computer.marks("value") == [("7a-01", "2"), ("7a-02", "3")]

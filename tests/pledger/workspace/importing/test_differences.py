@@ -38,7 +38,7 @@ def live(clerk: Clerk) -> list[tuple[str, ...]]:
 
 def test_an_edited_row_corrects_its_record(clerk: Clerk) -> None:
     header, four, five = download(clerk)
-    path = file_of(clerk, header, four.replace("q1", "q2"), five.replace("Алгебра", "История"))
+    path = file_of(clerk, header, four.replace("quarter 1", "quarter 2"), five.replace("Алгебра", "История"))
     before = len(clerk.entries())
     assert codes(clerk, path) == ["row.edited"] * 2
     clerk.type("import", path, "--correct", "--dry-run")
@@ -58,9 +58,9 @@ def test_a_changed_value_is_corrected_too(clerk: Clerk) -> None:
 
 def test_a_copied_row_and_a_row_without_checksum_are_new_records(clerk: Clerk) -> None:
     header, four, five = download(clerk)
-    copies = four.replace("q1", "q2"), CHECKSUM.sub("", five.replace("q1", "q2"))
+    copies = four.replace("quarter 1", "quarter 2"), CHECKSUM.sub("", five.replace("quarter 1", "quarter 2"))
     assert clerk.ask("import", file_of(clerk, header, four, *copies), "--yes")["recorded"] == 2
-    assert codes(clerk, file_of(clerk, header, four.replace("q1", "q2"))) == ["row.origin"]
+    assert codes(clerk, file_of(clerk, header, four.replace("quarter 1", "quarter 2"))) == ["row.origin"]
     assert len(live(clerk)) == 4
 
 
@@ -69,6 +69,12 @@ def test_a_row_of_unclear_origin_signs_nothing(clerk: Clerk) -> None:
     header, four, five = download(clerk)
     old = CHECKSUM.sub(r"\1", five)
     assert clerk.ask("import", file_of(clerk, header, old))["is_unchanged_download"]
-    path = file_of(clerk, header, four.replace("q1", "q2"), four.replace("q1", "q3"), old.replace("q1", "q2"))
+    path = file_of(
+        clerk,
+        header,
+        four.replace("quarter 1", "quarter 2"),
+        four.replace("quarter 1", "quarter 3"),
+        old.replace("quarter 1", "quarter 2"),
+    )
     assert codes(clerk, path) == ["row.origin"] * 3
     assert clerk.ask("import", path, "--correct", "--yes")["recorded"] == 0
