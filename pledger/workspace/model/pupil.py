@@ -316,6 +316,11 @@ class Pupil:
         return self._fact("left")
 
     @property
+    def leaving(self) -> Movement | None:
+        """The newest live record of the pupil's leaving; None for a pupil who is still here."""
+        return next((movement for movement in reversed(self.movements) if "left" in movement.facts), None)
+
+    @property
     def is_former(self) -> bool:
         """Whether this is the earlier stay of a pupil who has left and come back (`as_former`).
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.clerks import Clerk, Computer, live_records
+from tests.support.clerks import ROSTER, Clerk, Computer, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import ALENA, AWARD, TIHON, award, fill_in, new_record, open_class, open_pupil
 
@@ -182,3 +182,25 @@ def test_a_free_name_survives_a_correction_and_moves_up_as_typed(
     office.press("Sign")
     [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
     assert (pupil.class_name, pupil.level) == ("Звёздочка", "0")
+
+
+@pytest.mark.slow
+def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk: Clerk) -> None:
+    def leave() -> None:
+        office.follow("Leaves the school")
+        fill_in(office, {"exit_type": "transferred", "date": "2025-01-10"})
+        office.press("Sign")
+
+    before = clerk.register().pupils["7a-02"]
+    with unlocked_office(clerk.home) as office:
+        open_pupil(office, TIHON)
+        leave()
+        office.press("Take the leaving back")
+        office.press("Sign")
+        assert clerk.register().pupils["7a-02"] == before and not live_records(clerk, "transfer")
+        leave()
+    back = f"{ROSTER.splitlines()[0]}\n7a-02;Небывалов Тихон;basic;7;re_entry;2025-03-01;7а\n"
+    clerk.enrol("--again", roster=back)
+    [leaving] = live_records(clerk, "transfer")
+    clerk.type("withdraw", leaving.hash.hex(), "--reason", "entered_in_error", "--yes", code=2)
+    assert live_records(clerk, "transfer") == [leaving]
