@@ -1,4 +1,4 @@
-"""Changes the class register: adds a pupil, moves a class up, renames a pupil, and joins two local ids.
+"""Changes the class register: adds, moves or renames a pupil, and joins two local ids.
 
 The form that adds a pupil has the columns of a class list, and the same checks.
 """
@@ -6,7 +6,6 @@ The form that adds a pupil has the columns of a class list, and the same checks.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -14,16 +13,14 @@ from functools import partial
 from cli.office.pages.privacy_notice import model_of
 from cli.office.pages.pupils import (
     class_address,
-    class_in,
     classes_of,
-    of_class,
     pupil_at,
     pupil_in,
     pupil_page,
 )
 from cli.office.pages.records import other_pupils, shown_of
 from cli.office.pages.signing import ProposalTexts, propose, propose_draft, refusal_text, refuse
-from cli.office.web.answers import GoTo, Message, Page, PageRequest, in_address, page, path_of
+from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.render import day, word
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
@@ -32,7 +29,6 @@ from pledger.drafts.cells import clean
 from pledger.drafts.rows import SECOND_NUMBER, Row
 from pledger.i18n import family_languages, say, translated
 from pledger.spoken import spoken
-from pledger.workspace.model.gradebook import SchoolClass
 from pledger.workspace.model.pupil import (
     Pupil,
     by_number,
@@ -53,7 +49,7 @@ from pledger.workspace.pupils.enrolment import (
     read_enrolment,
     record_enrolment,
 )
-from pledger.workspace.pupils.new_year import Step, step_up, usual_step
+from pledger.workspace.pupils.new_year import Step
 from pledger.workspace.recording.plan import make_plan, record_plan
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.register import PupilNames
@@ -198,7 +194,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
         level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
         return _propose_move(
-            office, session, shown, [pupil], Step(to_class, day=request.text("date"), typed_level=level)
+            office, session, shown, pupil, Step(to_class, day=request.text("date"), typed_level=level)
         )
     if needs_slip:
         return GoTo(f"{path_of(pupil)}/slip/renamed")
@@ -207,62 +203,24 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     )
 
 
-@routes.form("class/{class}/up", class_in)
-def move_up(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
-    """Ask which pupils of a class move up, and into which class; then propose the records."""
-    name, class_page = school_class.name, f"class/{request.text('class')}"
-    pupils = [pupil for pupil in of_class(office.view().register, school_class) if pupil.is_here]
-    ticked = set(" ".join(request.texts("chosen")).split())
-    chosen = [pupil for pupil in pupils if in_address(pupil.pseudonym) in ticked]
-    to_class, level, day = (clean(request.text(field)) for field in ("to", "class_level", "date"))
-    step = Step(to_class, day=day, typed_level=level)
-    if request.text("change") or not (chosen and to_class and day):
-        step = step if to_class else usual_step(map(step_up, pupils))
-        return page(
-            "move.html",
-            class_name=name,
-            class_page=class_page,
-            pupils=[(pupil, in_address(pupil.pseudonym), not chosen or pupil in chosen) for pupil in pupils],
-            to=step.class_name,
-            level=step.typed_level,
-            date=day,
-        )
-    session = yield say("Asking the server")
-    typed = {"to": to_class, "class_level": level, "date": day, "chosen": " ".join(request.texts("chosen"))}
-    shown = ProposalTexts(say("Move up"), back="classes", form=f"{class_page}/up", typed=typed)
-    return _propose_move(office, session, shown, chosen, step)
-
-
-def _propose_move(
-    office: Office, session: Session, shown: ProposalTexts, chosen: Sequence[Pupil], step: Step
-) -> Page:
-    """Return the page that proposes to move pupils to a class, or the reasons against the move."""
+def _propose_move(office: Office, session: Session, shown: ProposalTexts, pupil: Pupil, step: Step) -> Page:
+    """Return the page that proposes to move a pupil to another class, or the reasons against the move."""
     if step.fault:
         return refuse(shown, translated(step.fault))
     if not step.day:
         return refuse(shown, say("Give the first day in the new class."))
-    pupils = {pupil.local_id: session.register.pupils[pupil.local_id] for pupil in chosen}
-    move = move_pupils(session, [*pupils.values()], step.class_name, step.day, step.level)
+    move = move_pupils(
+        session, [session.register.pupils[pupil.local_id]], step.class_name, step.day, step.level
+    )
     plan = plan_move(session, move)
-    if plan.verdicts and plan.problems:
-        wrong = [
-            (pupils[draft.local_id], problem)
-            for draft, problem in plan.verdicts.findings()
-            if problem in plan.problems
-        ]
+    if plan.problems:
         if step.day > office.today.isoformat():
             early = say("That day has not come yet. Prepare the move under «The new school year».")
             return refuse(shown, early)
-        if all(problem.code == "record.identity" for _, problem in wrong):
+        if all(problem.code == "record.identity" for problem in plan.problems):
             return refuse(shown, say("They joined their present class on that day. Choose a later day."))
-        return refuse(shown, *(f"{pupil.name}: {refusal_text(problem)}" for pupil, problem in wrong))
-    rows = [
-        (
-            pupil.name,
-            class_text(pupil.class_name, pupil.level),
-            class_text(move.classes[pupil.pseudonym], step.level),
-        )
-        for pupil in pupils.values()
-    ]
+        return refuse(shown, *map(refusal_text, plan.problems))
+    new_class = class_text(move.classes[pupil.pseudonym], step.level)
+    rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
     return propose(office, session, shown, plan.records, sign, rows, doubts_about(session, move))

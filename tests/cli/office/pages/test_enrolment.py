@@ -163,25 +163,15 @@ def test_a_free_name_stays_as_typed_and_only_its_year_is_signed(
     assert order == ([name, "7а"] if level < 7 else ["7а", name])
 
 
-def test_a_free_name_survives_a_correction_and_moves_up_as_typed(
-    computer: Computer, office: OfficeClient
-) -> None:
+def test_a_free_name_survives_a_correction(computer: Computer, office: OfficeClient) -> None:
     office.get("add")
     office.press("Check it", **CHILD | {"class": "Солнышко", "class_level": "0"})
     office.press("Sign")
     office.follow("Correct the first day")
     fill_in(office, {"date": "2026-09-01"})
     office.press("Sign")
-    open_class(office, "Солнышко")
-    office.follow("Move up Солнышко")
-    assert {("to", ""), ("class_level", ""), ("date", "")} <= {*office.page.forms[-1].fields}
-    office.press("Check it", to="Звёздочка", date="2026-12-01")
-    assert "Sign" not in office.buttons
-    office.press("Change something")
-    office.press("Check it", class_level="0")
-    office.press("Sign")
     [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
-    assert (pupil.class_name, pupil.level) == ("Звёздочка", "0")
+    assert (pupil.class_name, pupil.level) == ("Солнышко", "0")
 
 
 @pytest.mark.slow

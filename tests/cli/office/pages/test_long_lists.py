@@ -46,7 +46,7 @@ def names_in(computer: Computer, class_name: str) -> list[str]:
 
 
 @sizes
-def test_a_whole_class_is_enrolled_gets_marks_and_moves_up(
+def test_a_whole_class_is_enrolled_and_gets_marks(
     computer: Computer, office: OfficeClient, size: int
 ) -> None:
     """The office once enrolled the first 25 children only, and aiohttp takes at most 1,000 fields."""
@@ -59,12 +59,6 @@ def test_a_whole_class_is_enrolled_gets_marks_and_moves_up(
     assert f"{size} records are now in the ledger." in office.press(f"Sign {size} marks")
     text = open_class(office, "3в")
     assert all(name in text for name in names(size))
-    office.follow("Move up 3в")
-    assert len(ticked(office, "chosen")) == size
-    office.press("Check it", date="2026-11-02")
-    assert office.status == 200
-    office.press("Sign")
-    assert names_in(computer, "4в") == names(size)
 
 
 def test_every_child_has_a_tick_and_the_last_can_be_left_out(

@@ -171,14 +171,6 @@ def test_a_class_with_a_free_name_moves_as_a_person_says(
     assert (pupil.class_name, pupil.level, pupil.stage) == ("SS2A", "11", "secondary")
 
 
-def test_a_class_that_is_moved_too_early_gets_one_sentence(office: OfficeClient) -> None:
-    office.get("classes")
-    office.follow("7а")
-    office.follow("Move up 7а")
-    text = office.press("Check it", date="2099-09-01")
-    assert text.count("has not come yet") == 1 and "lies in the future" not in text
-
-
 def test_the_task_says_that_rights_have_ended(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
     office.get("settings")
     office.press("Who has a right to this school's records, and until when")
