@@ -158,7 +158,7 @@ def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
     folder.mkdir()
     assert say("Has somebody of your school worked with pledger before?") in second.browser.text
     second.press(say("Take over from a colleague"))
-    first.press(say("Add a colleague"))
+    first.open("colleagues")
     for window, colleague in ((first, clerks[1]), (second, clerks[0])):
         add_colleague(window, colleague, folder)
     second.press(say("Classes"))

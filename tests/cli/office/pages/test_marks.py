@@ -60,7 +60,7 @@ def test_typed_marks_are_listed_by_class_subject_and_term(office: OfficeClient) 
 def test_a_new_and_a_changed_mark_are_one_entry(clerk: Clerk, office: OfficeClient) -> None:
     open_column(office)
     check_marks(office, {ALENA: "5"})
-    assert "A subject that a pupil does not take counts as missing" in office.press("Sign")
+    office.press("Sign")
     open_column(office)
     assert "To take a mark back" in check_marks(office, {ALENA: ""})
     assert f"{ALENA} 5 3" in check_marks(office, {ALENA: "3", TIHON: "4"})

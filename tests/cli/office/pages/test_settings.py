@@ -13,6 +13,7 @@ from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.family_slips import slips_of
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import open_pupil
 
 
 def public(name: str) -> str:
@@ -35,8 +36,8 @@ def test_a_colleague_takes_over_from_the_pages(
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", "colleague")
     clerk.type("outbox", "send")
-    assert "If you fall ill" in office.get("classes")
-    office.follow("Add a colleague")
+    assert "If you fall ill" in office.get("settings")
+    office.follow("Colleagues")
     assert "this key has no rights" in office.press("Add", name="a stranger", key=stranger)
     office.get("colleagues")
     assert "Marina gets your lists from now on" in office.press("Add", name="Marina", key=colleague.key)
@@ -57,7 +58,7 @@ def test_a_colleague_takes_over_from_the_pages(
 def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
-    """The page of the classes warns a school with a single key, once families have slips."""
+    """A school with a single key is warned where a second key is needed."""
     agency, alone = offline_clerk.agency, "Your school has only one key"
 
     def ask() -> str:
@@ -69,16 +70,17 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     assert "has given your key no rights" in ask()
     grant(agency, "clerk")
     assert "(yours) school-1 clerk" in ask() and alone in office.text
-    assert alone not in office.get("classes")
     offline_clerk.type("outbox", "send")
     slips_of(offline_clerk, "7a-01")
-    assert alone in office.get("classes")
+    assert alone not in office.get("classes")
+    open_pupil(office, "Сказкина")
+    assert alone in office.follow("Slip")
     grant(agency, "stranger", unit="school-2")
     grant(agency, "colleague", kinds=())
     told = ask()
     assert public("colleague")[:4] in told and "clerk, may only confirm" in told
     assert public("stranger")[:4] not in told and "school-2" not in told
-    assert alone not in told and alone not in office.get("classes")
+    assert alone not in told
 
 
 def test_preferences_are_saved(offline_clerk: Clerk, office: OfficeClient) -> None:
