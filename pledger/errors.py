@@ -89,7 +89,9 @@ class OtherWorkspace(LedgerError):
     """The key has signed in another workspace. Pupils who were enrolled there are unknown here."""
 
 
-LINE_DOUBTS = ("line.surname", "line.sensitive")
+NEW_SUBJECT = "subject.new"
+"""Code of a subject that neither the school's list nor a curriculum has."""
+LINE_DOUBTS = ("line.surname", "line.sensitive", NEW_SUBJECT)
 """Codes of the doubts about a text (`pledger.drafts.wording`), which a person can confirm."""
 INVALID = "field.invalid"
 """Code of a value that its field does not accept."""

@@ -24,13 +24,14 @@ from cli.terminal.prompts import with_session
 from ledger.schema.record_types import school_year
 from pledger.drafts.cells import clean
 from pledger.errors import Usage
-from pledger.i18n import say
+from pledger.i18n import say, translated
 from pledger.imports.reader import read_bytes
 from pledger.workspace.importing.preview import ImportedFile
 from pledger.workspace.model.gradebook import year_before
 from pledger.workspace.reports.export import hand_out
 from pledger.workspace.reports.marksheets import MARKS, format_marksheets, plan_marksheets, title_of
 from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.subjects import SchoolLists
 from pledger.workspace.sync.session import Session
 
 
@@ -73,7 +74,9 @@ def save_command(
     for name in names:
         _check_among("--class", name, [school_class.name for school_class in book.classes])
     classes = [school_class for school_class in book.classes if not names or school_class.name in names]
-    headings = plan_marksheets(view, book, classes, [*map(clean, subjects)], term, scale)
+    subjects = tuple(map(clean, subjects))
+    _confirm_new_subjects(view.lists, subjects)
+    headings = plan_marksheets(view, book, classes, subjects, term, scale)
     ending = target.suffix.lower()
     if ending != ".zip" and (ending != ".xlsx" or len(headings) > 1):
         raise Usage("{path}: the name must end in .zip, or in .xlsx for a single marksheet", target)
@@ -83,6 +86,13 @@ def save_command(
         *map(title_of, headings),
         say("marksheets saved in {path}: {number}", target, len(headings)),
     )
+
+
+def _confirm_new_subjects(lists: SchoolLists, subjects: Sequence[str]) -> None:
+    for subject in filter(lists.is_new_subject, subjects):
+        output.remark(translated(lists.known_subjects.question(subject)))
+        if not (output.is_attended() and output.ask_yes(say("Use «{subject}» as a new subject?", subject))):
+            raise Usage("nothing was saved: correct the subject, or add it first with pledger subjects --add")
 
 
 def _check_among(option: str, typed: str, known: Sequence[str]) -> None:

@@ -17,7 +17,7 @@ from pledger.workspace.sync.session import Session
     "subjects", "pledger subjects --add Astronomy", "pledger subjects --add-mark Emerging --add-mark Secure"
 )
 @click.option("--add", multiple=True, metavar="SUBJECT", help="Add a subject; may be repeated.")
-@click.option("--apart", is_flag=True, help="Add it even if it is another name of a listed subject.")
+@click.option("--apart", is_flag=True, help="Add it even if it looks like another subject.")
 @click.option("--remove", multiple=True, metavar="SUBJECT", help="Remove a subject. Signed marks stay.")
 @click.option("--add-mark", multiple=True, metavar="MARK", help="Add a mark to the school's own scale.")
 @click.option("--remove-mark", multiple=True, metavar="MARK", help="Remove a mark from that scale.")

@@ -83,6 +83,7 @@ _BY_CODE: Mapping[str, Advice] = {
     "pupil.left": Advice(
         page_doubt=Sentence("This pupil has left. Sign only if the record is really about this pupil.")
     ),
+    "subject.new": Advice(page_doubt=Sentence("Signing adds this subject to your list of subjects.")),
     "pupil.namesake": Advice(terminal=Sentence("if it is another child, add --confirm pupil.namesake")),
     "pupil.returning": Advice(terminal=Sentence("if the child comes back, add --confirm pupil.returning")),
     "author.unknown": Advice(

@@ -188,9 +188,9 @@ def _words_match(word: str, other: str) -> bool:
 
 
 NEAR_MAX = 5
-"""Most pupils who are suggested if no pupil has the name."""
+"""Most names that are suggested for an unknown name."""
 _LIKENESS = 0.75
-"""How similar a pupil's name must be to be suggested, from 0 to 1."""
+"""How similar a name must be to be suggested, from 0 to 1."""
 _COMMON = 50
 """If more pupils than this have a word in their names, the word is not used to find similar names."""
 _NAME_CHARS_MAX = 120
@@ -334,8 +334,12 @@ class PupilFinder:
         pupils_by_name = {
             plain_name(pupil.name): pupil for pupils in lists if len(pupils) <= _COMMON for pupil in pupils
         }
-        close_names = difflib.get_close_matches(plain_name(name), pupils_by_name, NEAR_MAX, _LIKENESS)
-        return [pupils_by_name[close_name] for close_name in close_names]
+        return [pupils_by_name[close_name] for close_name in similar_names(plain_name(name), pupils_by_name)]
+
+
+def similar_names(name: str, others: Iterable[str]) -> list[str]:
+    """Return the names that may be meant by a mistyped name, the most similar first."""
+    return difflib.get_close_matches(name, others, NEAR_MAX, _LIKENESS)
 
 
 def _pairs(name: str) -> list[frozenset[str]]:

@@ -9,6 +9,7 @@ from functools import partial
 from cli.office.pages.classes import chosen_book, class_of_year_in
 from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
 from cli.office.pages.signing import ProposalTexts, Row, doubt_text, propose, refusal_text, refuse
+from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.render import mark_text, term_name
@@ -82,6 +83,9 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
     column = _column_of(office, request, school_class)
     if column is None:
         return GoTo(f"class/{request.text('class')}")
+    is_just_chosen = "scale" not in request.fields
+    if is_just_chosen and (question := ask_about_subject(office, request, column.form, "subject")):
+        return question
     if not request.text("check"):
         return _column_page(office, column, {})
     session = yield say("Asking the server")

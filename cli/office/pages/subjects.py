@@ -1,16 +1,48 @@
-"""Shows and changes the school's list of subjects, and the marks of its own scale."""
+"""Shows and changes the school's subjects and own marks, and asks before a form brings a new subject."""
 
 from __future__ import annotations
 
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
+from pledger.drafts.cells import clean
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.workspace.recording.subjects import add_marks, add_subject, remove_from_list
 from pledger.workspace.store.subjects import SchoolLists
 
 routes = Routes()
+CONFIRMED = "confirmed-subject"
+"""Name of the form field with the new subjects that the user has confirmed."""
+
+
+def ask_about_subject(office: Office, request: PageRequest, action: str, field: str) -> Page | None:
+    """Return the question about a new subject in a form; None if it has none, or the user has confirmed them.
+
+    ``field`` has a subject on each line. Each answer sends the form to ``action`` again.
+    """
+    lists, lines = office.view().lists, [*filter(None, map(clean, request.text(field).splitlines()))]
+    unconfirmed = (line for line in lines if line not in request.texts(CONFIRMED))
+    subject = next(filter(lists.is_new_subject, unconfirmed), "")
+    if not subject:
+        return None
+    similar = lists.known_subjects.similar(subject)
+    return page(
+        "new_subject.html",
+        action=action,
+        sent=[
+            (name, text)
+            for name in request.fields
+            if name not in ("number", field)
+            for text in request.texts(name)
+        ],
+        field=field,
+        question=lists.known_subjects.question(subject),
+        subject=subject,
+        similar=similar,
+        as_typed="\n".join(lines),
+        with_similar="\n".join(similar if line == subject else line for line in lines),
+    )
 
 
 def _page(lists: SchoolLists, request: PageRequest, fault: str = "") -> Page:
@@ -35,6 +67,10 @@ def show_lists(office: Office, request: PageRequest) -> Answer:
 @routes.post("subjects")
 def change_lists(office: Office, request: PageRequest) -> Job:
     """Add a subject or some marks, or remove a single text."""
+    typed = clean(request.text("subject"))
+    is_like_another = bool(office.view().lists.known_subjects.similar(typed))
+    if is_like_another and (question := ask_about_subject(office, request, "subjects", "subject")):
+        return question
     session = yield say("Saving the list")
     try:
         if removed := request.text("remove-subject"):
@@ -44,7 +80,7 @@ def change_lists(office: Office, request: PageRequest) -> Job:
         elif marks := request.text("marks"):
             add_marks(session, [line for line in marks.splitlines() if line.strip()])
         else:
-            add_subject(session, request.text("subject"), is_apart=bool(request.text("is_apart")))
+            add_subject(session, typed, is_apart=bool(request.text("is_apart") or request.text(CONFIRMED)))
     except Usage as error:
         return _page(office.view().lists, request, error.args[0])
     return GoTo("subjects")

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, draft_rows, without_repetitions
-from pledger.errors import CellProblem, ListMalformed
+from pledger.errors import NEW_SUBJECT, CellProblem, ListMalformed
 from pledger.i18n import say
 from pledger.imports.downloaded import in_all_languages
 from pledger.imports.marksheet import MarkRow, Marksheet, has_marksheet, is_list_of_marks, read_marksheet
@@ -101,7 +101,7 @@ def preview_marksheets(
         offline=offline,
         dry_run=dry_run,
         again=again,
-        confirmed=[PUPIL_LEFT],
+        confirmed=[PUPIL_LEFT, NEW_SUBJECT],  # the subject was confirmed when the marksheet was saved
         skips_erased=True,
     )
     return ReturnedMarksheets(

@@ -16,10 +16,13 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
     """Add a subject to the school's list. Raises `Usage` for an unfit text, or if the subject is listed.
 
     With ``is_apart`` a second name of a listed subject is accepted as a subject of its own: a school may
-    teach both Religious Education and Religious Studies.
+    teach both Religious Education and Religious Studies. So is a name that looks like a typing error.
     """
     text = _checked(session, "subject_title", typed)
-    listed = read_lists(session.store).subject(text)
+    lists = read_lists(session.store)
+    listed = lists.subject(text)
+    if not is_apart and lists.is_new_subject(text) and (similar := lists.known_subjects.similar(text)):
+        raise Usage("did you mean «{similar}»? To add «{subject}» as it is, use --apart", similar, text)
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as «{name}»", listed)
     decide(session.store, "subject_title", [text], "apart" if listed else "listed", _now_ms(session))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ledger.records.record import Record
 from pledger.drafts.rows import Draft
-from pledger.errors import CellProblem, ListRefused
+from pledger.errors import NEW_SUBJECT, CellProblem, ListRefused
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.checks import DOUBTS
 from pledger.workspace.recording.plan import make_plan
@@ -24,6 +24,7 @@ class TypedList:
     """Pupils for whom the same record is in the ledger already."""
     problems: Sequence[tuple[Pupil, CellProblem]]
     doubts: Sequence[tuple[Pupil, CellProblem]]
+    """Without a new subject, which concerns no pupil and is confirmed before the marks are typed."""
     is_checked: bool
     """Whether the node has judged the records."""
 
@@ -47,7 +48,7 @@ def check_typed(
         new=[(pupils[record.pseudonym], record) for record in plan.records],
         known=[pupils[record.pseudonym] for record in known],
         problems=[*problems, *((by_row[problem.row or 1], problem) for problem in plan.problems)],
-        doubts=[(by_row[doubt.row or 1], doubt) for doubt in plan.doubts],
+        doubts=[(by_row[doubt.row or 1], doubt) for doubt in plan.doubts if doubt.code != NEW_SUBJECT],
         is_checked=plan.verdicts is not None or not drafts,
     )
 

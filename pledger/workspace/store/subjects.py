@@ -1,8 +1,8 @@
 """Keeps a school's list of subjects, and the marks of the school's own scale. No node knows the lists.
 
 A subject has a single spelling: if the list has "Maths", a mark in "Mathematics" is refused. A subject that
-is not in the list under any name joins the list when its first mark is signed. A mark of the scale ``own``
-must be in the list before signing.
+is not in the list under any name joins the list when its first mark is signed; unless a curriculum has it, a
+person confirms it first. A mark of the scale ``own`` must be in the list before signing.
 
 Colleagues exchange their lists, and the newest decision about a text counts. If two colleagues have added the
 same subject under two names, the earlier name stays.
@@ -23,6 +23,7 @@ from pledger.drafts.curricula import curricula
 from pledger.drafts.names import sort_key
 from pledger.drafts.values import listed_mark
 from pledger.drafts.wording import Finding
+from pledger.imports.subjects import Subjects
 from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
 
 ListName: TypeAlias = Literal["subject_title", "value"]
@@ -42,6 +43,11 @@ class SchoolLists:
     marks: tuple[str, ...] = ()
 
     @property
+    def known_subjects(self) -> Subjects:
+        """The listed subjects together with those of the curricula."""
+        return _known_subjects(self.subjects)
+
+    @property
     def sorted_subjects(self) -> list[str]:
         """The subjects in alphabetical order."""
         return sorted(self.subjects, key=sort_key)
@@ -52,6 +58,10 @@ class SchoolLists:
             if listed := next((name for name in self.subjects if key_of(name) == key_of(text)), ""):
                 return listed
         return ""
+
+    def is_new_subject(self, text: str) -> bool:
+        """Return whether a person has to confirm a subject, because it may be a typing error."""
+        return not self.subject(text) and self.known_subjects.is_new(text)
 
     def own_mark(self, text: str) -> str:
         """Return the listed mark that a text is, in any letter case; "" if there is none."""
@@ -127,6 +137,9 @@ def note_subjects(store: SealedStore, records: Iterable[Mapping[str, Any]], now_
 def note_decisions(store: SealedStore, decisions: Decisions) -> None:
     """Store decisions about the lists, durably. Older decisions and texts that are no lines are ignored."""
     DECISIONS.merge(store, {key: decision for key, decision in decisions.items() if not line_problem(key[1])})
+
+
+_known_subjects = lru_cache(maxsize=4)(Subjects)
 
 
 @lru_cache(maxsize=4096)

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.clerks import MARK_FIELDS, Clerk, colleague_of, exchange, live_records
+from cli.terminal.options import now
+from ledger.schema.record_types import school_year
+from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of, exchange, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_pages import fill_in, new_record
+from tests.support.office_pages import fill_in, new_record, open_class
 
 pytestmark = pytest.mark.slow
 
@@ -39,7 +41,8 @@ def test_a_form_offers_the_list_and_adds_a_subject_with_its_punctuation(
 ) -> None:
     new_record(office, "Сказкина Алёна", "subject_result")
     office.fill("A subject that is not in the list", DESIGN)
-    assert DESIGN in fill_in(office, MARK)
+    fill_in(office, MARK)
+    assert DESIGN in office.press(f"«{DESIGN}» is a new subject")
     assert "Recorded." in office.press("Sign")
     new_record(office, "Небывалов Тихон", "subject_result")
     assert DESIGN in office.page.labels["Subject"].options
@@ -88,3 +91,62 @@ def test_only_listed_marks_are_signed_in_an_own_scale(clerk: Clerk, office: Offi
     assert "Emerging, Secure, 6+" in clerk.type("correct", name, "value=Lazy", "--yes", code=4).output
     clerk.type("correct", name, "value=EMERGING", "--yes")
     assert ("Алгебра", "Emerging") in marks(clerk)
+
+
+def test_each_form_asks_about_a_new_subject_and_offers_the_likely_one(
+    clerk: Clerk, office: OfficeClient
+) -> None:
+    open_class(office)
+    office.press("Type marks", subject="Histroy", term="q1")
+    assert "Check it" not in office.buttons
+    assert "History, quarter 1" in office.press("Use «History»")
+    open_class(office)
+    office.press("Type marks", subject="Falconry", term="q1")
+    assert not [button for button in office.buttons if button.startswith("Use")]
+    office.press("«Falconry» is a new subject")
+    office.fill("Сказкина Алёна", "5")
+    office.press("Check it", scale="ru5")
+    office.press("Sign")
+    new_record(office, "Небывалов Тихон", "subject_result")
+    office.fill("A subject that is not in the list", "Falconery")
+    fill_in(office, MARK)
+    office.press("Use «Falconry»")
+    office.press("Sign")
+    assert marks(clerk) == [("Falconry", "5")] * 2
+    office.get("classes")
+    office.follow("Marksheets for teachers")
+    office.press("Save the marksheets", scale="ru5", **{"new-subjects": "Sciense\r\nHeraldry"})
+    office.press("Use «Science»")
+    assert not office.saved
+    office.press("«Heraldry» is a new subject")
+    assert office.saved
+    office.get("subjects")
+    office.press("Add the subject", subject="Sciense")
+    office.press("Use «Science»")
+    assert clerk.ask("subjects")["subjects"] == ["Falconry", "Science"]
+
+
+def test_commands_sign_no_new_subject_without_an_answer(clerk: Clerk) -> None:
+    """The file has only the program's own field names, so nothing else in it is a question."""
+    assert "«Science»" in append(clerk, "subject_title=Sciense", code=4)
+    assert "«Science»" in clerk.type("subjects", "--add", "Sciense", code=2).output
+    sheets = (
+        "--year",
+        school_year(now().date()),
+        "--term",
+        "q1",
+        "--scale",
+        "ru5",
+        "-o",
+        clerk.folder / "q1.zip",
+    )
+    assert "«Science»" in clerk.type("marksheets", "save", *sheets, "--subject", "Sciense", code=2).output
+    file = clerk.file("marks.csv", RESULTS.replace("Алгебра", "Sciense"))
+    for answers in ((), ("--set=words=yes",)):
+        assert "«Science»" in clerk.type("import", file, "--yes", *answers, code=4).output
+    assert marks(clerk) == []
+    clerk.type("import", file, "--yes", "--set=wording:sciense=yes")
+    assert marks(clerk) == [("Sciense", "4"), ("Sciense", "5")]
+    name = live_records(clerk, "subject_result")[0].hash.hex()
+    clerk.type("correct", name, "subject_title=Falconry", "--yes", code=4)
+    clerk.type("correct", name, "subject_title=Falconry", "--yes", "--confirm", "subject.new")
