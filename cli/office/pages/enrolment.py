@@ -22,7 +22,7 @@ from cli.office.pages.records import other_pupils, shown_of
 from cli.office.pages.signing import ProposalTexts, propose, propose_draft, refusal_text, refuse
 from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.render import day, word
-from cli.office.web.routes import Job, Routes
+from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
@@ -59,8 +59,8 @@ routes = Routes()
 _CHILD_FIELDS = ("name", "local_id", SECOND_NUMBER, "class", "class_level", "date", "entry_type")
 
 
-@routes.form("add")
-@routes.get("add/{in_class}")
+@routes.form("add", task="enrol")
+@routes.get("add/{in_class}", task="enrol")
 def add_pupil(office: Office, request: PageRequest) -> Job:
     """Show the form for a new pupil. If it is filled in, check the child like a row of a class list."""
     notice = shown_notice(office, request)
@@ -90,7 +90,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         back=path_of(child.pupil),
         form="add",
         typed={name: request.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
-        done=say("Now make the family's slip: the button is beside the report card."),
+        done=say("Now make the family's slip."),
     )
     if not child.is_chosen:
         return refuse(shown, child.text or say("{name} is enrolled already.", child.pupil.name))
@@ -160,7 +160,7 @@ def _new_pupil_form(
     )
 
 
-@routes.form("pupils/{pupil}/twice", pupil_in)
+@routes.form("pupils/{pupil}/twice", pupil_in, task="join_pupils")
 def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask for the second local id of a child who was enrolled twice, then propose the record that says so."""
     view, title = office.view(), say("Enrolled twice")
@@ -181,16 +181,18 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
         title = say("Another class, name or number")
         return pupil_page("name.html", pupil, title=title, classes=classes)
+    if to_class not in ("", pupil.class_name) and not office.offers("move", pupil):
+        return NOT_OFFERED
     session = yield say("Asking the server")
     current = session.register.pupils[pupil.local_id]
-    needs_slip = name != current.name and bool(current.slip)
+    needs_slip = name != current.name and bool(current.slip) and office.offers("act_for_family", pupil)
     number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else current.second_number
     if fault := second_number_fault(by_number(session.register.pupils.values()), current, number):
         return refuse(shown_of(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
     if (changed := replace(current.with_second_number(number), name=name)) != current:
         session.store_names(changed)
     if to_class not in ("", pupil.class_name):
-        advice = say("The family's slip has the old name. Make a new slip on the pupil's page.")
+        advice = say("The family's slip has the old name. Make a new slip on the child's page.")
         shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
         level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
         return _propose_move(

@@ -64,13 +64,13 @@ class FamilyRequests:
     slips: Sequence[Mapping[str, Any]]
 
 
-@routes.get("pupils/{pupil}/paper", pupil_in)
+@routes.get("pupils/{pupil}/paper", pupil_in, task="act_for_family")
 def choose_wish(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Show the page that asks which request a family's signed paper form contains."""
     return pupil_page("paper.html", pupil, title=say("A signed form"), titles=_TITLES)
 
 
-@routes.get("pupils/{pupil}/blank", pupil_in)
+@routes.get("pupils/{pupil}/blank", pupil_in, task="act_for_family")
 def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     back = f"{path_of(pupil)}/paper"
@@ -78,7 +78,7 @@ def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answ
     return GoTo(f"print/{office.keep(printing)}")
 
 
-@routes.post("pupils/{pupil}/asked", pupil_in)
+@routes.post("pupils/{pupil}/asked", pupil_in, task="act_for_family")
 def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
     view = office.view()
@@ -112,7 +112,7 @@ def _target_record(fields: Mapping[str, Any]) -> bytes:
     return bytes.fromhex(target) if isinstance(target, str) else target
 
 
-@routes.form("pupils/{pupil}/paper/{wish}", pupil_in)
+@routes.form("pupils/{pupil}/paper/{wish}", pupil_in, task="act_for_family")
 def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Show the form for a family's paper request, such as an erasure. Once filled in, confirm and send it."""
     view, name, scan = office.view(), request.text("wish"), request.files.get("form")
@@ -161,7 +161,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
     Add a note if a colleague still has to confirm the request."""
     text = say(
-        "It is not in force yet. A colleague has to confirm it by {until}: under Classes, number {number}.",
+        "It is not in force yet. A colleague has to confirm it by {until}: on the first page, number "
+        "{number}.",
         day(made.until) if made.until else "",
         made.number,
     )
@@ -232,7 +233,7 @@ def _arguments(
     return {"record": found[0], **reason}
 
 
-@routes.post("pupils/{pupil}/end", pupil_in)
+@routes.post("pupils/{pupil}/end", pupil_in, task="act_for_family")
 def end_slip(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """End a family's access by a slip, because the slip was lost or a court has excluded its holder."""
     known, reason = office.kept(request.text("asked"), FamilyRequests), request.text("reason")

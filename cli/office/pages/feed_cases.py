@@ -120,6 +120,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
                     "reason": reason,
                     "heading": heading,
                     "button": button,
+                    "may_follow": all(office.may_write(case.kind) for _, case in of_reason if case.kind),
                     "rows": rows,
                     "count": len(of_reason),
                 }

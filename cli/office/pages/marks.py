@@ -13,7 +13,7 @@ from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.render import mark_text, term_name
-from cli.office.web.routes import Job, Routes
+from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from ledger.records.record import Record
 from pledger.drafts.cells import clean
@@ -77,7 +77,7 @@ class MarkColumn:
         return mark_fields(self.year, self.term, self.subject, self.scale, value)
 
 
-@routes.post("marks/{class}/{year}", class_of_year_in)
+@routes.post("marks/{class}/{year}", class_of_year_in, task="give_marks")
 def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
     column = _column_of(office, request, school_class)
@@ -235,8 +235,8 @@ def choose_kind(office: Office, request: PageRequest) -> Answer:
 def add_achievement(office: Office, request: PageRequest) -> Job:
     """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
     view, kind = office.view(), request.text("kind")
-    if kind not in achievement_kinds(view):
-        return NOTHING
+    if kind not in achievement_kinds(view, ""):
+        return NOT_OFFERED if kind in view.record_schema.kinds else NOTHING
     ticked, typed = set(" ".join(request.texts("chosen")).split()), typed_in(request)
     pupils = in_order(
         pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked
@@ -283,6 +283,7 @@ def _achievement_page(
         classes=[
             (school_class.name, class_address(school_class), pupils)
             for school_class in classes_of(view.register)
+            if view.offers.may_write(kind, school_class.school)
             for pupils in [[pupil for pupil in of_class(view.register, school_class) if pupil.is_here]]
         ],
         status=422 if faults or of_fields else 200,

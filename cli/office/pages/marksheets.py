@@ -40,7 +40,7 @@ def show_returned(
     return page("returned.html", preview=preview, list=office.keep(shown), message=message)
 
 
-@routes.post("returned")
+@routes.post("returned", task="give_marks")
 def read_returned(office: Office, request: PageRequest) -> Job:
     """Show the marks in the uploaded files."""
     files = [ImportedFile(name=upload.name, data=upload.data) for upload in request.files.values()]

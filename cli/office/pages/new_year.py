@@ -74,9 +74,10 @@ def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
     by_class = dict[tuple[SchoolClass, str], list[tuple[Pupil, Step]]]()
     for pupil, step in _with_steps(register, draft):
         by_class.setdefault((class_of(pupil), pupil.level), []).append((pupil, step))
+    is_preschool = all(level == "0" for _, level in by_class)
     return [
         ClassSteps(
-            name=class_text(school_class.name, level),
+            name=school_class.name if is_preschool else class_text(school_class.name, level),
             address=f"{class_address(school_class)}-{level}",
             step=usual,
             pupils=[(pupil, Step() if step == usual else step) for pupil, step in members],
@@ -86,7 +87,7 @@ def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
     ]
 
 
-@routes.get("year")
+@routes.get("year", task="new_year")
 def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the draft, and the steps that can be signed."""
     return _page(office, _draft_of(office))
@@ -126,7 +127,7 @@ def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
     ]
 
 
-@routes.post("year")
+@routes.post("year", task="new_year")
 def save_draft(office: Office, request: PageRequest) -> Job:
     """Store the days and the steps in the form. Nothing is signed."""
     session = yield say("Saving the draft")
@@ -175,7 +176,8 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
 def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     """Return the step in a row of the form.
 
-    If the row has a class and a way of leaving, the changed field counts.
+    If the row has a class and a way of leaving, the changed field counts. A kindergarten's form has one
+    year of study for all rows.
     """
     class_name, exit_type = clean(request.text(f"to-{address}")), request.text(f"exit-{address}")
     own_day = request.text(f"day-{address}")
@@ -184,10 +186,11 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
         own_day = ""  # a first day is no last day
     if is_leaving:
         return Step(exit_type=exit_type, day=own_day)
-    return step_into(usual_spelling(class_name), clean(request.text(f"level-{address}")), own_day)
+    level = clean(request.text(f"level-{address}")) or (class_name and request.text("level"))
+    return step_into(usual_spelling(class_name), level, own_day)
 
 
-@routes.post("year/check")
+@routes.post("year/check", task="new_year")
 def check_step(office: Office, request: PageRequest) -> Job:
     """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
     name = request.text("step")
@@ -287,7 +290,7 @@ def _propose_newcomers(
     ]
     rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
     if not all(row.cells["entry_type"] for row in rows):
-        return refuse(shown, say("Say how the new pupils of each class came."))
+        return refuse(shown, say("Say how the newcomers came."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:

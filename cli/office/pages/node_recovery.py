@@ -56,7 +56,7 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
     return sorted(rows, key=lambda row: sort_key(row[0]))
 
 
-@routes.post("restore/slips")
+@routes.post("restore/slips", task="confirm")
 def show_slips(office: Office, request: PageRequest) -> Job:
     """Fetch and show the school's slips that the node takes to be in force."""
     view = office.view()

@@ -53,7 +53,7 @@ class PrintJob:
     notes: Sequence[str] = ()
 
 
-@routes.post("slips", class_in)
+@routes.post("slips", class_in, task="act_for_family")
 def make_for_class(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Make printable access slips for the families in a class that have none."""
     session = yield say("Making slips")
@@ -63,7 +63,7 @@ def make_for_class(office: Office, request: PageRequest, school_class: SchoolCla
     return _make_and_print(office, session, missing, say("Slips: {name}", school_class.name), back)
 
 
-@routes.form("pupils/{pupil}/slip", pupil_in)
+@routes.form("pupils/{pupil}/slip", pupil_in, task="act_for_family")
 def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask why a pupil's family needs an access slip. Then end the old slip, make a new slip, or both."""
     said, own = request.text("happened"), path_of(pupil)
@@ -87,7 +87,7 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     return _make_and_print(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
 
 
-@routes.get("pupils/{pupil}/slip/renamed", pupil_in)
+@routes.get("pupils/{pupil}/slip/renamed", pupil_in, task="act_for_family")
 def offer_after_renaming(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Offer a new slip, because a slip vouches for the name that the pupil had at the time of printing."""
     return pupil_page("renamed.html", pupil, title=say("The name is changed."))
@@ -116,13 +116,13 @@ def _make_and_print(
         raise answer.errors[0]
     if not made:
         text = say(
-            "These families have opened a slip already. You can make another slip on the pupil's page."
+            "These families have opened a slip already. You can make another slip on the child's page."
         )
         return GoTo(back, Message(text, "wait"))
     notes = [*stopped] + [
         say(
-            "This slip opens only once a colleague has confirmed it, by {until}. Tell your colleague: under "
-            "Classes, number {number}.",
+            "This slip opens only once a colleague has confirmed it, by {until}. Tell your colleague: on "
+            "the first page, number {number}.",
             day(slip.entered.until),
             slip.entered.number,
         )
@@ -158,7 +158,7 @@ def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Jo
 # Requests that need a second member of staff
 
 
-@routes.post("confirm")
+@routes.post("confirm", task="confirm")
 def show_waiting_request(office: Office, request: PageRequest) -> Job:
     """Find by number a family's request that a colleague entered, and show it for confirmation."""
     session = yield say("Asking the server")

@@ -41,8 +41,9 @@ from cli.office.web.render import draw
 from cli.office.web.routes import Route
 from cli.office.web.sender import OutboxSender
 from cli.office.web.state import Office
+from cli.office.web.wording import WORDING
 from pledger.base import system
-from pledger.i18n import LANGUAGES, Language, use
+from pledger.i18n import LANGUAGES, Language, use, use_wording
 from pledger.look.style import source_hash, style_sheet
 
 SWEEP_S = 5.0
@@ -279,6 +280,7 @@ class Server:
             "message": None,
             "remarks": (),
         }
+        use_wording(WORDING[self.office.sort])
         text = draw(page.template, {**shared, **page.values})
         if again and typed:
             text = refill(text, self._full_path(again.action), typed)
@@ -302,6 +304,7 @@ class Server:
 def _run_screen(route: Route, office: Office, request: PageRequest) -> Answer:
     """Call a page function and return its answer, or an error page if the function raises."""
     try:
+        use_wording(WORDING[office.sort])
         return route.run(office, request)
     except Exception as error:  # any error: the page describes it, and the user can go on
         return page_about(error)

@@ -58,7 +58,7 @@ def test_a_draft_of_june_is_signed_step_by_step(
     office.press("enrol")
     assert "Sign" not in office.buttons, "nobody has said how the new pupil came"
     office.get("year")
-    office.fill("How did the new pupils of 8б come?", "transfer")
+    office.fill("How did the newcomers of 8б come?", "transfer")
     assert "Лужайкин Савва 8б, 1 Sep 2025, comes from another" in office.press("enrol")
     assert "The next year can be prepared from 1 Jun 2026 on." in office.press("Sign")
     assert clerk.classes() == {"7a-01": "8б", "7a-02": "7а", "7b-01": "8б", "8б-001": "8б"}

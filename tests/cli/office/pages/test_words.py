@@ -4,26 +4,21 @@ from __future__ import annotations
 
 import gettext
 import re
-from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
-from urllib.parse import urljoin
 
 import pytest
 
-from cli.office.run import ROUTES
 from cli.office.web.render import FOLDER, term_name, without_commands, word
 from cli.terminal.options import now
 from ledger.schema.record_types import school_year
-from ledger.sentence import Sentence
 from pledger import i18n
 from pledger.spoken import value_text
 from pledger.workspace.model.gradebook import TERMS
 from pledger.workspace.model.pupil import Pupil, search_pupils
-from tests.browser.office_window import route_of
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_walk import walk
 from tests.support.programs import english_clerk
 from tests.support.source_texts import trees
 from tests.support.staff_workspace import PASSPHRASE
@@ -35,8 +30,6 @@ ENGINEERS = re.compile(
     r"|грант\w*|локальн\w+ (id|номер\w*)|не взят\w*)\b",
     re.IGNORECASE,
 )
-ENDING = ("Lock", "Quit pledger", "English", "Русский")
-"""Buttons after which a walk through the pages could not go on."""
 
 
 def test_no_sentence_of_the_office_has_an_engineers_word() -> None:
@@ -51,29 +44,6 @@ def test_no_sentence_of_the_office_has_an_engineers_word() -> None:
     russian = [catalogue.ngettext(one.text, one.plural, 1) for one in said]
     russian += [catalogue.gettext(one.text) for one in said]
     assert [text for text in (*english, *russian) if ENGINEERS.search(text)] == []
-
-
-def walk(office: OfficeClient) -> Iterator[tuple[str, str]]:
-    """Open each sort of page, and press each sort of button on it; yield the routes and texts of the
-    pages."""
-    paths = [route.path for route in ROUTES if route.method == "GET" and "{" not in route.path]
-    ending = {*ENDING, *(i18n.in_language(Sentence(text), "ru") for text in ENDING)}
-    steps: list[tuple[tuple[str, str], Callable[[], str]]] = [
-        ((office.html, office.url), partial(office.get, path)) for path in paths
-    ]
-    seen: set[object] = set(paths)
-    for shown, step in steps:
-        office.html, office.url = shown
-        text = step()
-        yield route_of(office.url), text
-        here = office.html, office.url
-        for text, link in office.page.links.items():
-            if (route := route_of(urljoin(office.url, link))) and route not in seen:
-                seen.add(route)
-                steps.append((here, partial(office.follow, text)))
-        for text in sorted(set(office.buttons) - ending - seen):
-            seen.add(text)
-            steps.append((here, partial(office.press, text)))
 
 
 @pytest.mark.slow

@@ -1,0 +1,133 @@
+"""Decides what an office offers. Its links, its buttons and its routes all ask here.
+
+The answer follows from the key's rights, by the rule that the node applies (`ledger.records.rights`), and
+from the sort of organisation, which follows from signed facts:
+
+- An *issuer* has a grant as an examination office or a club, and has enrolled no pupils of its own.
+- A *kindergarten* has enrolled all its children in pre-school, and has neither marks nor subjects.
+- Everything else is a *school*.
+
+Rejected: a setting for the sort. Each computer would have its own, and could contradict the records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Literal, TypeAlias
+
+from ledger.records.record import Record
+from ledger.records.requests import KEY_KIND
+from ledger.records.rights import may_hold, may_write, may_write_kind
+from ledger.schema.record_types import Kind, RecordSchema, applied_kind
+from ledger.schema.vocabulary import Scope
+from pledger.imports.questions import KINDS, MARKS
+from pledger.protocol.signed_request import StaffKey
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.store.folder import Settings
+
+Sort: TypeAlias = Literal["school", "kindergarten", "issuer"]
+Task: TypeAlias = Literal[
+    "enrol",
+    "move",
+    "leave",
+    "new_year",
+    "join_pupils",
+    "act_for_family",
+    "answer_family",
+    "give_marks",
+    "import",
+    "confirm",
+    "terms",
+    "report_cards",
+]
+
+_WRITTEN_BY: Mapping[Task, tuple[str, ...]] = {
+    "enrol": ("notice", "enrolment"),
+    "move": ("enrolment",),
+    "leave": ("transfer",),
+    "new_year": ("notice", "enrolment", "transfer"),
+    "join_pupils": ("alias",),
+    "act_for_family": (KEY_KIND,),  # slips, paper forms and certificates: see `may_speak_for`
+    "answer_family": ("reply",),
+    "give_marks": (MARKS,),
+}
+"""The kinds of records that a task writes."""
+_NOT_IN_KINDERGARTEN = (MARKS, "certificate")
+
+
+class Offers:
+    """What one key can do in its organisation.
+
+    ``school`` is always the code of the school that keeps a pupil's records. Without it, the answer is about
+    any pupil whom the organisation deals with.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        record_schema: RecordSchema,
+        rights: Sequence[StaffKey],
+        pupils: Collection[Pupil],
+        has_marks: Callable[[], bool],
+    ) -> None:
+        """Find the sort of organisation. Until the node has named the ``rights``, any role is assumed."""
+        self._unit, self._kinds = settings.unit, record_schema.kinds
+        granted = [(right.role, right.kinds) for right in rights]
+        self._scopes = [
+            Scope(role=role, unit=settings.unit, kinds=kinds, is_issuer=settings.is_issuer)
+            for role, kinds in granted or [(role, tuple(self._kinds)) for role in record_schema.roles]
+        ]
+        levels = {pupil.level for pupil in pupils if pupil.school == settings.unit}
+        self.sort: Sort = "school"
+        if settings.is_issuer and not levels:
+            self.sort = "issuer"
+        elif levels == {"0"} and not has_marks():
+            self.sort = "kindergarten"
+
+    def includes(self, task: Task, school: str = "") -> bool:
+        """Return whether the office offers a task."""
+        match task:
+            case "import":
+                return any(self.may_write(kind) for kind in KINDS)
+            case "confirm":
+                return self._keeps(school)
+            case "terms":
+                return self.sort == "school" and self._keeps(school)
+            case "report_cards":
+                may_hold_marks = any(may_hold(scope, self._kinds[MARKS]) for scope in self._scopes)
+                return may_hold_marks and self.includes("terms", school)
+        return all(self._allows(self._kinds.get(kind), school) for kind in _WRITTEN_BY[task])
+
+    def may_write(self, name: str, school: str = "") -> bool:
+        """Return whether the office offers new records of a kind, or of its variant, such as exam results."""
+        kind = self._kinds.get(name)
+        variant = kind.variant.kind if kind and kind.variant else None
+        return self._allows(kind, school) or self._allows(variant, school)
+
+    def may_write_with(self, name: str, field: str, value: str, school: str = "") -> bool:
+        """Return whether the office offers a value in a field. State exams need their own rights."""
+        kind = self._kinds[name]
+        is_deciding = kind.variant is not None and kind.variant.field == field
+        return not is_deciding or self._allows(applied_kind(kind, {field: value}), school)
+
+    def may_change(self, records: Iterable[Record]) -> bool:
+        """Return whether the key may correct and withdraw all these records."""
+        return all(
+            (kind := self._kinds.get(record.kind))
+            and any(may_write(scope, applied_kind(kind, record.fields), record) for scope in self._scopes)
+            for record in records
+        )
+
+    def has_use_for(self, name: str) -> bool:
+        """Return whether this sort of organisation has records of a kind, whoever writes them."""
+        if self.sort == "issuer":
+            return self.may_write(name)
+        return self.sort == "school" or name not in _NOT_IN_KINDERGARTEN
+
+    def _keeps(self, school: str) -> bool:
+        return school == self._unit if school else self.sort != "issuer"
+
+    def _allows(self, kind: Kind | None, school: str) -> bool:
+        if kind is None or (self.sort == "kindergarten" and kind.name in _NOT_IN_KINDERGARTEN):
+            return False
+        return any(may_write_kind(scope, kind, is_kept=self._keeps(school)) for scope in self._scopes)
