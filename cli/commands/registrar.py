@@ -1,4 +1,4 @@
-"""The registrar's commands of ``pledger staff``: grant, renew, revoke, list and recorded.
+"""The registrar's commands of ``pledger staff``: grant, renew, widen, revoke, list and recorded.
 
 ``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
 
@@ -57,6 +57,7 @@ from ledger.origin import Place
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
 from pledger.base.files import create_file
+from pledger.base.system import as_typed
 from pledger.errors import Usage
 from pledger.i18n import headings, say, translated
 from pledger.workspace.store.folder import (
@@ -66,7 +67,7 @@ from pledger.workspace.sync.checked_log import state_at_node
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant
-    from node.admin.renewal import RenewalPlan
+    from node.admin.renewal import RenewalPlan, Widening
 
 
 def agency_options(function: Decorated) -> Decorated:
@@ -114,7 +115,7 @@ def grant_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Let the staff KEY write some kinds in one role for a school or issuer, from one day to another.
+    """Let the staff KEY read or write some kinds in one role for a school or issuer, from one day to another.
 
     The key of a school writes in that school's portfolios. The key of an issuer, such as an examination
     office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
@@ -190,8 +191,8 @@ def renew_command(
     grants, and grants that ended more than 30 days ago. First revoke the keys of staff who have left.
     """
     from cli.terminal.agency_prompts import warn_of_ending_rights
-    from node.admin.grants import grant_keys, newest_authority, open_agency
-    from node.admin.renewal import known_grants, plan_renewal, unread_keys
+    from node.admin.grants import newest_authority, open_agency
+    from node.admin.renewal import plan_renewal, unread_keys
 
     today = now().date()
     if until < today:
@@ -200,28 +201,46 @@ def renew_command(
     with output.progress() as progress:
         authority = newest_authority(agency, progress, output.remark)
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
-    grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
-    if school and not grants:
-        raise _no_grant_error(school)
+    grants = _grants_at(school, authority, scopes)
     plan = plan_renewal(grants, today, until)
     if plan.due:
         rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
         table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
         check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
     renewed = [replace(grant, first_day=max(today, grant.first_day), last_day=until) for grant in plan.due]
-    for start in range(0, len(renewed), RECORDS_PUBLIC_MAX):
-        sent = grant_keys(agency, registrar, renewed[start : start + RECORDS_PUBLIC_MAX], now())
+    _send_grants(agency, registrar, renewed)
+    narrow = _too_narrow(agency, [*grants, *renewed])
+    _show_renewed(plan, unread_keys(authority, scopes, today, until), until, narrow)
+    _advise_widening(narrow, agency.path, url, passphrase_file, school)
+    warn_of_ending_rights(agency.path, today)
+
+
+def _grants_at(school: str | None, authority: Authority, scopes: Mapping[bytes, Scope]) -> list[StaffGrant]:
+    """Return the grants of a school, or with None of all schools. Raise `Usage` for an unknown school."""
+    from node.admin.renewal import known_grants
+
+    grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
+    if school and not grants:
+        raise _no_grant_error(school)
+    return grants
+
+
+def _send_grants(agency: AgencyDirectory, registrar: SigningKey, grants: Sequence[StaffGrant]) -> None:
+    from node.admin.grants import grant_keys
+
+    for start in range(0, len(grants), RECORDS_PUBLIC_MAX):
+        sent = grant_keys(agency, registrar, grants[start : start + RECORDS_PUBLIC_MAX], now())
         output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
         sent.index()
-    _show_renewed(plan, unread_keys(authority, scopes, today, until), until)
-    warn_of_ending_rights(agency.path, today)
 
 
 def _no_grant_error(unit: str) -> Usage:
     return Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(unit))
 
 
-def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date) -> None:
+def _show_renewed(
+    plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date, narrow: Sequence[Widening]
+) -> None:
     """Show the number of renewed grants, and each grant that was not renewed, with the reason."""
 
     def value_of(grant: StaffGrant) -> dict[str, Any]:
@@ -237,10 +256,96 @@ def _show_renewed(plan: RenewalPlan, unread: Sequence[bytes], until: datetime.da
     table = Table(columns=headings(["key", "school", "role", "reason"]), rows=rows)
     heading = say("Not renewed. If these rights are still needed: pledger staff grant")
     output.show(
-        {"until": until.isoformat(), "renewed": list(map(value_of, plan.due)), "left_out": left_out},
+        {
+            "until": until.isoformat(),
+            "renewed": list(map(value_of, plan.due)),
+            "left_out": left_out,
+            "too_narrow": list(map(_widening_value, narrow)),
+        },
         say("grants renewed until {day}: {grants}", until, len(plan.due)),
         *(list[Part]([heading, table]) if rows else []),
+        *_narrow_parts(narrow),
     )
+
+
+@command("widen", "pledger staff widen", "pledger staff widen --school school-12")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--key", "keys", type=HEX32, multiple=True, help="Only the grants of this staff key.")
+@yes_option
+@agency_options
+@passphrase_option
+@as_folder_owner
+def widen_command(
+    school: str | None,
+    keys: tuple[bytes, ...],
+    yes: bool,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Let staff who were granted all kinds read everything that their role may read.
+
+    In release 0.1.0, all meant only the kinds that a role writes, so a head could not read marks. A vote on
+    the record schema can leave grants too narrow as well. Role and last day stay the same. Grants of no kind,
+    or of another selection of kinds, do not change.
+    """
+    from node.admin.grants import newest_authority, open_agency
+
+    agency = open_agency(agency_dir, url)
+    with output.progress() as progress:
+        authority = newest_authority(agency, progress, output.remark)
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    grants = _grants_at(school, authority, scopes)
+    if unknown := set(keys).difference(grant.key for grant in grants):
+        raise Usage(
+            "no grant for the key {key} was found: pledger staff list shows the keys", min(unknown).hex()
+        )
+    narrow = _too_narrow(agency, [grant for grant in grants if not keys or grant.key in keys])
+    if narrow:
+        check_wanted(say("Add these kinds to the grants?"), _narrow_table(narrow), yes=yes)
+    _send_grants(agency, registrar, [widening.wider for widening in narrow])
+    output.show({"widened": list(map(_widening_value, narrow))}, say("grants widened: {grants}", len(narrow)))
+
+
+def _too_narrow(agency: AgencyDirectory, grants: Sequence[StaffGrant]) -> list[Widening]:
+    from node.admin.renewal import plan_widening
+
+    return plan_widening(grants, [roster.record_schema for roster in agency.rosters], now().date())
+
+
+def _widening_value(widening: Widening) -> dict[str, Any]:
+    grant, scope = widening.wider, widening.wider.scope
+    return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "lacks": list(widening.added)}
+
+
+def _narrow_table(narrow: Sequence[Widening]) -> Table:
+    values = map(_widening_value, narrow)
+    rows = [(row["key"][:16], row["school"], row["role"], ", ".join(row["lacks"])) for row in values]
+    return Table(columns=headings(["key", "school", "role", "kinds"]), rows=rows)
+
+
+def _narrow_parts(narrow: Sequence[Widening]) -> list[Part]:
+    heading = say("These grants are too narrow. They lack the following kinds, which the role may read:")
+    return [heading, _narrow_table(narrow)] if narrow else []
+
+
+def _advise_widening(
+    narrow: Sequence[Widening],
+    directory: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+    school: str | None,
+) -> None:
+    """Print the command that widens the grants, with the options that the registrar has just used."""
+    options = {
+        "--school": school,
+        "--agency-dir": directory,
+        "--node": url,
+        "--passphrase-file": passphrase_file,
+    }
+    words = [str(word) for option, value in options.items() if value for word in (option, value)]
+    if narrow:
+        output.remark(say("To add the missing kinds, type: pledger staff widen {options}", as_typed(words)))
 
 
 @command("revoke", "pledger staff revoke KEY")
@@ -300,25 +405,32 @@ def list_command(
 
     School and role need the passphrase. Staff see them only for the rights in force at their school.
     """
+    agency = None
     if agency_dir:
         from node.admin.grants import newest_authority, open_agency
 
         agency = open_agency(agency_dir, url)
-        target, find_roles = agency.target, partial(_roles_of_registrar, agency)
+        target = agency.target
         with output.progress() as progress:
             authority = newest_authority(agency, progress, output.remark)
     else:
-        target, find_roles = open_workspace(home).target(), partial(_roles_at_school, home)
+        target = open_workspace(home).target()
         target = replace(target, url=url or target.url)
         with output.progress() as progress:
             authority = state_at_node(target, home, progress, output.remark).authority
+    role_of: RoleOf = _no_role
+    narrow: list[Widening] = []
     try:
-        role_of = find_roles(authority, passphrase_file) if authority.grants else _no_role
+        if agency and authority.grants:
+            _, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+            role_of = partial(_role_in, scopes)
+            narrow = _too_narrow(agency, _grants_at(None, authority, scopes))
+        elif authority.grants:
+            role_of = _roles_at_school(home, passphrase_file)
     except LedgerError as error:
         if school:
             raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
-        role_of = _no_role
     if agency_dir:
         from node.admin.renewal import ending_warnings
 
@@ -329,12 +441,20 @@ def list_command(
         raise _no_grant_error(school)
     columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
     table_rows = [["" if cell is None else cell for cell in row] for row in rows]
+    narrow = [widening for widening in narrow if school in (None, widening.wider.scope.unit)]
     output.show(
-        {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
+        {
+            "agency": target.agency,
+            "staff": [dict(zip(columns, row, strict=True)) for row in rows],
+            "too_narrow": list(map(_widening_value, narrow)),
+        },
         Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
         if rows
         else say("{agency} has not granted any keys yet: pledger invite", target.agency),
+        *_narrow_parts(narrow),
     )
+    if agency:
+        _advise_widening(narrow, agency.path, url, passphrase_file, school)
 
 
 RoleOf = Callable[[Grant], tuple[str | None, str | None]]
@@ -345,13 +465,9 @@ def _no_role(_: Grant) -> tuple[None, None]:
     return None, None
 
 
-def _roles_of_registrar(
-    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
-) -> RoleOf:
-    """Read school and role of the agency's grants."""
-    _, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
-    roles = {commitment: (scope.unit, scope.role) for commitment, scope in scopes.items()}
-    return lambda grant: roles.get(grant.scope, (None, None))
+def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[str | None, str | None]:
+    scope = scopes.get(grant.scope)
+    return (scope.unit, scope.role) if scope else (None, None)
 
 
 def _unlock_with_scopes(
@@ -370,7 +486,7 @@ def _unlock_with_scopes(
     return registrar, scopes
 
 
-def _roles_at_school(home: Path, _: Authority, passphrase_file: Path | None) -> RoleOf:
+def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
     """Ask the node for school and role of the rights at the own school.
 
     The answer names a grant only by key and last day, so grants that share both show all their roles.
@@ -473,4 +589,4 @@ def _state(count: int, before: int) -> Sentence:
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
 
 
-COMMANDS = [grant_command, renew_command, revoke_command, list_command, recorded_command]
+COMMANDS = [grant_command, renew_command, widen_command, revoke_command, list_command, recorded_command]

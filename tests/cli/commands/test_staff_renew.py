@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from datetime import date, timedelta
 from pathlib import Path
 
@@ -143,3 +144,27 @@ def test_a_page_that_is_loaded_again_knows_of_the_renewal(
         registrar.staff("renew", "--until", in_days(700), "--yes")
         assert "Your rights end" not in office.get(page)
         assert "could not be fetched" not in office.get("classes")
+
+
+def test_a_grant_that_is_too_narrow_is_named_and_widened_only_on_request(
+    registrar: Registrar, agency: Agency, tmp_path: Path
+) -> None:
+    teacher, head = (clerk_of(agency, tmp_path / name, name) for name in ("teacher", "head"))
+    registrar.grant(teacher, in_days(20), "class_teacher", "attendance_summary,subject_result")
+    registrar.grant(head, in_days(20), "deputy_head", "none")
+
+    def kinds_of(member: Clerk) -> set[str]:
+        with at_work(member) as session:
+            rights = session.colleagues()
+        return {kind for right in rights if right.key.hex() == member.key for kind in right.kinds}
+
+    [narrow] = registrar.staff("renew", "--until", in_days(400), "--yes")["too_narrow"]
+    assert narrow["key"] == teacher.key and "sport_award" in narrow["lacks"]
+    assert "sport_award" not in kinds_of(teacher)
+    printed = say("staff", "list", "--agency-dir", agency.directory)
+    [advice] = (line.partition("type: pledger ")[2] for line in printed.splitlines() if "staff widen" in line)
+    say(*shlex.split(advice), "--key", head.key, "--yes")
+    assert "sport_award" not in kinds_of(teacher)
+    say(*shlex.split(advice), "--yes")
+    assert "sport_award" in kinds_of(teacher) and not kinds_of(head)
+    assert registrar.staff("list")["too_narrow"] == []

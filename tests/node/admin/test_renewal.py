@@ -11,9 +11,10 @@ from ledger.days import day_number
 from ledger.governance.authorization import Authority, Span, apply
 from ledger.governance.events import Grant, Revoke
 from ledger.origin import Origin, Place
+from ledger.schema.record_types import default_schema_json, parse_record_schema
 from ledger.schema.vocabulary import About, Scope
-from node.admin.grants import StaffGrant
-from node.admin.renewal import ending_warnings, known_grants, plan_renewal, unread_keys
+from node.admin.grants import StaffGrant, scope_for
+from node.admin.renewal import ending_warnings, known_grants, plan_renewal, plan_widening, unread_keys
 
 START, END, NEXT_END = date(2026, 9, 1), date(2027, 8, 31), date(2028, 8, 31)
 KEY, REGISTRAR, HASH = b"k" * 32, b"r" * 32, b"h" * 32
@@ -90,3 +91,36 @@ def test_a_renewal_has_the_newest_name_of_the_school() -> None:
 )
 def test_the_warning_comes_30_days_before_a_gap(today: date, renewals: list[Grant], is_warned: bool) -> None:
     assert bool(ending_warnings(authority_after(logged(), *renewals), today)) == is_warned
+
+
+SCHEMA = parse_record_schema(default_schema_json())
+WRITTEN = ("attendance_summary", "subject_result")
+"""What ``all`` meant for a class teacher in release 0.1.0."""
+
+
+def of_teacher(kinds: tuple[str, ...], last_day: date = END) -> StaffGrant:
+    return replace(granted(last_day), scope=replace(SCOPE, role="class_teacher", kinds=kinds))
+
+
+def test_a_grant_of_all_kinds_from_the_first_release_is_widened_once() -> None:
+    narrow, today = of_teacher(WRITTEN), date(2027, 1, 10)
+    [widening] = plan_widening([narrow, narrow], [SCHEMA], today)
+    wide = scope_for(SCHEMA, "class_teacher", "all", unit=SCOPE.unit, is_issuer=False)
+    assert widening.wider == replace(narrow, scope=wide, first_day=today)
+    assert plan_widening([narrow, widening.wider], [SCHEMA], today) == []
+    assert plan_renewal([narrow, widening.wider], END, NEXT_END).due == [widening.wider]
+
+
+@pytest.mark.parametrize(
+    "grant",
+    [of_teacher(()), of_teacher(WRITTEN[1:]), of_teacher((*WRITTEN, "project")), of_teacher(WRITTEN, START)],
+)
+def test_an_empty_chosen_or_ended_grant_is_not_widened(grant: StaffGrant) -> None:
+    assert plan_widening([grant], [SCHEMA], END) == []
+
+
+def test_a_vote_that_adds_a_reader_leaves_grants_of_all_kinds_too_narrow() -> None:
+    before = replace(SCHEMA, kinds={**SCHEMA.kinds, "project": replace(SCHEMA.kinds["project"], readers=())})
+    grant = of_teacher(scope_for(before, "class_teacher", "all", unit=SCOPE.unit, is_issuer=False).kinds)
+    assert plan_widening([grant], [before], END) == []
+    assert [widening.added for widening in plan_widening([grant], [before, SCHEMA], END)] == [("project",)]
