@@ -29,7 +29,14 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
     found = search_pupils(everybody, " ".join(words)) if words else everybody
     pupils = in_order(found)
     rows = [(" · ".join(pupil.numbers), pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
-    nobody = say("Nobody is found.") if everybody else say("Nobody is enrolled yet: see pledger enrol --help")
+    nobody = (
+        say("Nobody is found.")
+        if everybody
+        else say(
+            "The class register on this computer is empty. If a colleague has enrolled the pupils, see "
+            "pledger staff colleagues --help; otherwise see pledger enrol --help"
+        )
+    )
     table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)
     output.show({"pupils": list(map(_pupil_value, pupils))}, table if rows else nobody)
 

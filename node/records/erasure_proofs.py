@@ -13,12 +13,15 @@ from typing import Any
 
 from ledger import codec
 from ledger.codec import ListForm
+from ledger.days import day_of
 from ledger.governance.authorization import Author
 from ledger.governance.events import parse_scope
 from ledger.records.erasure import ErasureProof, staff_requests
+from ledger.records.portfolio import portfolio_records
 from ledger.records.record import PSEUDONYM_BYTES, Record
 from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_envelope
-from ledger.records.rights import is_in_force, is_kept_by, may_hold
+from ledger.records.rights import is_in_force, is_kept_by, mark_of, may_hold, may_read_all
+from ledger.records.wishes import erased_on
 from ledger.schema.vocabulary import Scope
 from node.records.read import RecordAccess
 
@@ -60,15 +63,45 @@ class ErasureProofs:
 
     def answer(self, asked: Envelope, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
         """Return the proofs about the portfolios whose pseudonyms are ``joined`` in one byte string."""
-        pseudonyms = {joined[at : at + PSEUDONYM_BYTES] for at in range(0, len(joined), PSEUDONYM_BYTES)}
         scopes, proofs, told = self.access.admission().scopes_of(author), list[ErasureProof](), list[Record]()
-        for pseudonym in sorted(pseudonyms):
+        for pseudonym in _pseudonyms_in(joined):
             for reason in self._reasons_for(pseudonym, scopes):
                 records = self._records(reason.records)
                 proofs.append(self._proof(pseudonym, records, reason.confirmation))
                 told += records
         self.access.note_confirmed(asked, author, told, hour)
         return {"proofs": [codec.dump(proof) for proof in proofs]}
+
+    def erased_groups(self, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
+        """Return pseudonym, kind and school year of the records that families have had hidden or destroyed.
+
+        The answer covers only the author's own school, and the kinds of which the author reads all records.
+        """
+        scopes, kinds = self.access.admission().scopes_of(author), self.access.contents.record_schema.kinds
+        waiting = {
+            act.pseudonym for act in self.access.erasures_asked({mark_of(scope.unit) for scope in scopes})
+        }
+        rows = list[list[bytes | str]]()
+        for pseudonym in _pseudonyms_in(joined):
+            keeping = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
+            groups = self._erased_of(pseudonym, hour, is_waiting=pseudonym in waiting) if keeping else set()
+            rows += [
+                [pseudonym, kind, year]
+                for kind, year in sorted(groups)
+                if kind in kinds and any(may_read_all(scope, kinds[kind]) for scope in keeping)
+            ]
+        return {"erased": rows}
+
+    def _erased_of(self, pseudonym: bytes, hour: int, *, is_waiting: bool) -> set[tuple[str, str]]:
+        """Return kind and school year of a pupil's records that are destroyed for the family, or will be."""
+        kinds = {kind for reason in self._reasons(pseudonym) for kind in reason.kinds}
+        groups = {(kind, year) for kind in kinds for year in self.erased_years(pseudonym, kind)}
+        if is_waiting:
+            portfolio = self.access.portfolio(pseudonym)
+            known = portfolio_records(portfolio).known
+            hidden = (known[name] for name in erased_on(portfolio, day_of(hour // 24)))
+            groups.update((record.kind, record.period) for record in hidden)
+        return groups
 
     def erased_years(self, pseudonym: bytes, kind: str) -> set[str]:
         """Return the school years of which records of a kind were destroyed for a family; "" is any year."""
@@ -118,3 +151,7 @@ class ErasureProofs:
             confirmation=confirmation,
             grants=tuple(grants),
         )
+
+
+def _pseudonyms_in(joined: bytes) -> list[bytes]:
+    return sorted({joined[at : at + PSEUDONYM_BYTES] for at in range(0, len(joined), PSEUDONYM_BYTES)})

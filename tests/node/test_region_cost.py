@@ -189,6 +189,7 @@ def ask_as_staff(meter: Meter, family: Family) -> None:
     meter.staff("waiting: a wrong pupil", DEPUTY, number=request.hex()[:8])
     meter.staff("confirm: a wrong pupil", DEPUTY, request=request)
     meter.staff("erasures", pseudonyms=family.pseudonym)
+    meter.staff("erased", pseudonyms=family.pseudonym)
 
 
 def ask_for_news(meter: Meter, own: list[Family], others: list[Family]) -> None:

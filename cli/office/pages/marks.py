@@ -24,6 +24,7 @@ from pledger.workspace.model.gradebook import SchoolClass, given_mark, mark_fiel
 from pledger.workspace.model.pupil import Pupil, in_order
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Correction, Corrector, check_corrections
 from pledger.workspace.recording.typed import TypedList, check_typed, record_typed
+from pledger.workspace.reports.gaps import find_gaps
 from pledger.workspace.store.subjects import marks_of
 from pledger.workspace.sync.session import Session
 
@@ -137,6 +138,7 @@ def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]
     return page(
         "marks.html",
         column=column,
+        gaps=find_gaps(view, [cell.pupil for cell in column.cells], [MARKS], column.year),
         faults=faults,
         scales=kind.schema["properties"]["scale"]["enum"],
         marks=marks_of(kind, column.scale, view.lists),

@@ -13,7 +13,10 @@ from pledger.drafts.names import sort_key
 from pledger.spoken import spoken
 from pledger.workspace.model.gradebook import DUE, given_mark, is_term_mark, stay_on
 from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.reports.gaps import Gap, Reason, achievement_kinds_of, find_gaps
 
+MARKS_AND_DAYS = ("subject_result", "attendance_summary")
+"""The kinds of records in the table of a report card."""
 _UNTOLD = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
 """Kinds of records that have no line of their own on a report card."""
 
@@ -34,6 +37,8 @@ class ReportCard:
     """Term to the record on days missed."""
     others: Sequence[tuple[str, Record]]
     """Achievements and exams, as `achievements_among` returns them."""
+    gaps: Sequence[Gap]
+    """Why records may be missing. The sheet itself says only that they may be."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,7 +80,16 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
         },
         others=achievements_among(records, view.record_schema),
+        gaps=find_gaps(view, [pupil], (*MARKS_AND_DAYS, *achievement_kinds_of(view.record_schema)), year),
     )
+
+
+def gaps_of(cards: Iterable[ReportCard]) -> list[Gap]:
+    """Return each reason once for which any of some report cards may lack records."""
+    kinds = dict[Reason, dict[str, None]]()
+    for gap in (gap for card in cards for gap in card.gaps):
+        kinds.setdefault(gap.reason, {}).update(dict.fromkeys(gap.kinds))
+    return [Gap(reason, tuple(names)) for reason, names in kinds.items()]
 
 
 def achievements_among(records: Iterable[Record], record_schema: RecordSchema) -> list[tuple[str, Record]]:

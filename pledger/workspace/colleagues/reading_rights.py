@@ -20,6 +20,7 @@ from pledger.workspace.colleagues.file import ColleagueFile, PupilsUse
 from pledger.workspace.model.pupil import Movement, Pupil
 from pledger.workspace.store.index import RecordIndex
 from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.sync.own_rights import scopes_of
 from pledger.workspace.sync.session import Session
 
 _MOVEMENT_KINDS = ("enrolment", "transfer", "alias")
@@ -113,11 +114,7 @@ def reading_rights(session: Session, keys: Iterable[StaffKey], reader: bytes) ->
     at_school = [granted for granted in keys if granted.unit == settings.unit]
     return ReadingRights(
         key=reader,
-        scopes=tuple(
-            Scope(role=granted.role, unit=granted.unit, kinds=granted.kinds, is_issuer=settings.is_issuer)
-            for granted in at_school
-            if granted.key == reader
-        ),
+        scopes=scopes_of(at_school, reader, settings),
         written_here=frozenset(
             name
             for granted in at_school

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from ledger.records.erasure import ErasureProof, SlipEvent
+from pledger.protocol.signed_request import ErasedGroup
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 
 Verdict: TypeAlias = Literal["unchecked", "unproven", "kept", "proven", "expired"]
@@ -62,6 +63,16 @@ class HiddenRecords:
         return proven | self.requested
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Erased:
+    """The node's word on what families have had hidden or erased. It explains gaps, and hides nothing."""
+
+    groups: tuple[ErasedGroup, ...] = ()
+    asked_about: bytes = b""
+    """Digest of all that the answer depends on, as far as this computer can tell."""
+
+
+ERASED = SealedValue("erased_groups", Erased)
 HIDDEN = SealedValue("hidden_records", HiddenRecords)
 SETTLED = SealedTable("settled_records", bytes, bool)
 """Hash of a record that the node calls destroyed and that is not here, to whether it was destroyed here.

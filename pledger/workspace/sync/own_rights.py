@@ -11,9 +11,10 @@ from datetime import date, datetime
 
 from ledger.crypto import SigningKey
 from ledger.days import day_of
+from ledger.schema.vocabulary import Scope
 from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.store.encrypted import SealedValue
-from pledger.workspace.store.folder import WorkspaceFolder
+from pledger.workspace.store.folder import Settings, WorkspaceFolder
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.follow import FollowResult
 from pledger.workspace.sync.session import Screen, Session, session_of
@@ -37,6 +38,15 @@ def fetch_rights(session: Session) -> list[StaffKey]:
     if rights := _own_among(keys, session):
         OWN_RIGHTS.refresh(session.store, rights)
     return keys
+
+
+def scopes_of(keys: Iterable[StaffKey], key: bytes, settings: Settings) -> tuple[Scope, ...]:
+    """Return the grants of ``key`` at the workspace's school, as `ledger.records.rights` takes them."""
+    return tuple(
+        Scope(role=granted.role, unit=granted.unit, kinds=granted.kinds, is_issuer=settings.is_issuer)
+        for granted in keys
+        if granted.key == key and granted.unit == settings.unit
+    )
 
 
 def look_at_rights(

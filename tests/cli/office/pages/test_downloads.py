@@ -47,7 +47,7 @@ def test_each_page_saves_its_records_without_the_node(clerk: Clerk, nodes: Nodes
         office.follow("clerk-marks.csv")
         assert openpyxl.load_workbook(io.BytesIO(saved(office, "all")))["Marks"].max_row == 3
         open_class(office)
-        assert "no such records" in office.press("marks"), "the marks are from an earlier school year"
+        assert "No marks are recorded" in office.press("marks"), "the marks are from an earlier school year"
 
 
 def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -37,6 +36,7 @@ from tests.support.office_client import unlocked_office
 from tests.support.office_pages import open_class, open_pupil
 from tests.support.pupil_changes import at_work, leave, rename
 from tests.support.registrars import Registrar
+from tests.support.school_staff import introduce
 
 pytestmark = pytest.mark.slow
 
@@ -66,13 +66,6 @@ def records_at(member: Clerk) -> list[Record]:
 
 def kinds_at(member: Clerk) -> set[str]:
     return {record.kind for record in records_at(member)}
-
-
-def introduce(one: Clerk, other: Clerk, folder: Path | str = "") -> None:
-    for member, added in ((one, other), (other, one)):
-        with at_work(member) as session:
-            known = colleagues.add_colleague(session, bytes.fromhex(added.key), added.name)
-            colleagues.write_colleagues(session.store, replace(known, folder=str(folder)))
 
 
 def meet(*members: Clerk) -> None:

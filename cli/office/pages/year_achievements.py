@@ -1,0 +1,32 @@
+"""Shows the head the achievements of a school year in numbers, for printing."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from cli.office.pages.pupils import NOTHING
+from cli.office.web.answers import Answer, PageRequest, page
+from cli.office.web.routes import Routes
+from cli.office.web.state import Office
+from ledger.schema.record_types import school_year
+from pledger.workspace.model.gradebook import year_before
+from pledger.workspace.reports.achievements import count_achievements
+
+routes = Routes()
+
+
+@routes.get("achievements")
+@routes.get("achievements/{year}")
+def show_year(office: Office, request: PageRequest) -> Answer:
+    """Show the numbers of the school year in the address, or of the current year."""
+    view, year = office.view(), request.text("year").replace("-", "/") or office.school_year
+    enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
+    first_day = min(
+        (date.fromisoformat(one.day) for one in enrolments if one and one.day), default=office.today
+    )
+    years = [office.school_year, year_before(office.school_year)]
+    while years[-1] > school_year(first_day):
+        years.append(year_before(years[-1]))
+    if year not in years:
+        return NOTHING
+    return page("year_achievements.html", year=year, years=years, counted=count_achievements(view, year))

@@ -1,0 +1,66 @@
+"""Puts into words why a list is empty or incomplete (`pledger.workspace.reports.gaps`), for pages too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ledger.schema.record_types import ACHIEVEMENTS
+from ledger.sentence import Sentence
+from pledger.errors import Usage
+from pledger.i18n import say, translated
+from pledger.spoken import spoken
+from pledger.workspace.reports.gaps import MARKS, Gap, Reason
+
+_ABOUT_KINDS = {
+    Reason.NO_RIGHTS: Sentence("Your rights do not let you see these records: {kinds}."),
+    Reason.ONLY_OWN: Sentence("Of these records you see only those that you have signed yourself: {kinds}."),
+    Reason.FAMILY_REQUEST: Sentence("Some records are hidden or erased at the family's request: {kinds}."),
+    Reason.UNPROVEN: Sentence(
+        "Some records are hidden because the server says that they were destroyed: {kinds}."
+    ),
+}
+_PLAIN = {
+    Reason.ONLY_ISSUERS: Sentence(
+        "You see only what your organisation has recorded, not the school's records."
+    ),
+    Reason.NOT_HERE: Sentence(
+        "Not all of the school's records are on this computer yet, so some may be missing here. A colleague "
+        "who has them can send them to you."
+    ),
+    Reason.FORMER_SCHOOL: Sentence(
+        "Earlier records stay at the pupil's former school. The family can bring them in a file."
+    ),
+    Reason.EARLIER_STAY: Sentence("The pupil was here before. The records of that time are kept separately."),
+}
+
+
+def gap_text(gap: Gap) -> str:
+    """Return the sentence that tells a member of staff why a list lacks records."""
+    if gap.reason in _PLAIN:
+        return translated(_PLAIN[gap.reason])
+    if gap.reason is Reason.ONLY_OWN and gap.kinds == MARKS:
+        return say("Your rights let you see only the marks that you have signed yourself.")
+    if gap.reason in _ABOUT_KINDS:
+        titles = ", ".join(spoken("title", kind) for kind in gap.kinds)
+        return translated(Sentence(_ABOUT_KINDS[gap.reason], titles))
+    if gap.kinds == MARKS:
+        return (
+            say("No marks are recorded for this period yet.")
+            if gap.is_of_period
+            else say("No marks are recorded yet.")
+        )
+    if gap.is_of_period:
+        return say("No such records exist for this school year.")
+    if set(gap.kinds) <= set(ACHIEVEMENTS):
+        return say("No achievement is recorded yet.")
+    return say("No such records exist yet.")
+
+
+def gap_texts(gaps: Iterable[Gap]) -> list[str]:
+    """Return a sentence for each gap."""
+    return [gap_text(gap) for gap in gaps]
+
+
+def empty_file_error(gaps: Sequence[Gap]) -> Usage:
+    """Return the error for a download that would have no records."""
+    return Usage("No file was made, because it would be empty. {reasons}", " ".join(gap_texts(gaps)))

@@ -1,0 +1,141 @@
+"""Decides why a list of records is empty or incomplete, for all pages, downloads and commands.
+
+A list shows what this computer holds and what its key may read. That can be less than the school has
+recorded, so nothing may say "none" without asking `find_gaps`. The node is not asked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from enum import Enum
+
+from ledger.records.rights import is_kept_by
+from ledger.schema.record_types import RecordSchema, is_achievement
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.reports.view import WorkspaceView
+
+MARKS = ("subject_result",)
+_FIRST_KINDS = ("notice", "enrolment")
+"""The kinds of which every enrolled pupil has a record."""
+_LATE_FROM = "10-01"
+"""Month and day from which a newcomer has spent a part of the school year elsewhere."""
+
+
+class Reason(Enum):
+    """Why a list lacks records."""
+
+    NO_RIGHTS = "no_rights"
+    ONLY_OWN = "only_own"
+    """The rights cover only the records that this key has signed."""
+    ONLY_ISSUERS = "only_issuers"
+    """The pupil belongs to a school, and a club or examination office reads only its own results."""
+    NOT_HERE = "not_here"
+    """The school's records have not all reached this computer."""
+    FAMILY_REQUEST = "family_request"
+    UNPROVEN = "unproven"
+    """The node calls records destroyed, and has not shown why."""
+    FORMER_SCHOOL = "former_school"
+    EARLIER_STAY = "earlier_stay"
+    """The pupil has left and come back, and the earlier stay has its own portfolio."""
+    NONE_RECORDED = "none_recorded"
+
+
+ABOUT_ALL_KINDS = (Reason.ONLY_ISSUERS, Reason.NOT_HERE, Reason.FORMER_SCHOOL, Reason.EARLIER_STAY)
+"""The reasons that hold for a pupil as a whole. A page with several lists gives them once."""
+
+
+@dataclass(frozen=True, slots=True)
+class Gap:
+    """A reason why a list lacks records, and the kinds to which it applies."""
+
+    reason: Reason
+    kinds: tuple[str, ...]
+    is_of_period: bool = False
+    """Whether nothing is recorded only for the list's term or school year."""
+
+
+def achievement_kinds_of(record_schema: RecordSchema) -> tuple[str, ...]:
+    """Return the kinds of achievement in a record schema."""
+    return tuple(name for name, kind in record_schema.kinds.items() if is_achievement(kind.fields))
+
+
+def find_gaps(
+    view: WorkspaceView,
+    pupils: Collection[Pupil],
+    kinds: Iterable[str],
+    year: str = "",
+    *,
+    is_empty: bool = False,
+    is_from_node: bool = False,
+) -> list[Gap]:
+    """Return why a list of some pupils' records may lack records; nothing if it has them all.
+
+    The list has ``kinds`` from a school year, or else from all years. A list that ``is_empty`` always gets a
+    reason. A list that ``is_from_node`` does not depend on what this computer holds. A family's request is
+    named only for the kinds that the key may read, and a former school only in a list about one pupil.
+    """
+    kinds = [kind for kind in kinds if kind in view.record_schema.kinds]
+    readable = [kind for kind in kinds if view.may_read(kind)]
+    own_only = [kind for kind in kinds if view.reads_only_own(kind)]
+    held = [kind for kind in kinds if kind in readable or kind in own_only]
+    settings = view.workspace.settings
+    guests = [
+        pupil for pupil in pupils if settings.is_issuer and not is_kept_by(pupil.pseudonym, settings.unit)
+    ]
+    kept = [pupil for pupil in pupils if not settings.is_issuer or is_kept_by(pupil.pseudonym, settings.unit)]
+    requested, unproven = view.hidden_kinds(pupils, year)
+    only = kept[0] if len(pupils) == 1 and kept else None
+    found = {
+        Reason.NO_RIGHTS: [kind for kind in kinds if kind not in held],
+        Reason.ONLY_OWN: own_only,
+        Reason.ONLY_ISSUERS: readable if guests else [],
+        Reason.NOT_HERE: readable if not is_from_node and are_records_outstanding(view, kept) else [],
+        Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
+        Reason.UNPROVEN: [kind for kind in held if kind in unproven],
+        Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
+        Reason.EARLIER_STAY: held if only and earlier_stays(view, only, year) else [],
+    }
+    gaps = [Gap(reason, tuple(its_kinds)) for reason, its_kinds in found.items() if its_kinds]
+    if is_empty and not lacks_own_records(gaps):
+        return [Gap(Reason.NONE_RECORDED, tuple(kinds), is_of_period=bool(year)), *gaps]
+    return gaps
+
+
+def lacks_own_records(gaps: Iterable[Gap]) -> bool:
+    """Return whether the school may have recorded more in these pupils' portfolios than a list shows."""
+    return any(
+        gap.reason not in (Reason.NONE_RECORDED, Reason.FORMER_SCHOOL, Reason.EARLIER_STAY) for gap in gaps
+    )
+
+
+def are_records_outstanding(view: WorkspaceView, pupils: Iterable[Pupil]) -> bool:
+    """Return whether this computer has a pupil's name, but not all of the school's records about her.
+
+    Records come in the order of signing or all at once, so the first records stand for the rest. A key that
+    may read none of them can tell only whether a colleague has ever sent anything.
+    """
+    enrolled = {pupil.pseudonym for pupil in pupils if pupil.is_enrolled}
+    kinds = [kind for kind in _FIRST_KINDS if view.may_read(kind)]
+    if not kinds:
+        return bool(enrolled) and not any(colleague.names_ms for colleague in view.colleagues.all)
+    return any(enrolled - view.index.pupils_in_entries_with(kind, enrolled) for kind in kinds)
+
+
+def earlier_stays(view: WorkspaceView, pupil: Pupil, year: str = "") -> Sequence[Pupil]:
+    """Return a pupil's earlier stays at the school; with ``year``, those that ended in it or later."""
+    return [
+        other
+        for other in view.register.pupils.values()
+        if other.local_id.startswith(f"{pupil.local_id} (") and other.is_former
+        if not year or other.left >= f"{year[:4]}-09"
+    ]
+
+
+def _came_from_another_school(view: WorkspaceView, pupil: Pupil, year: str) -> bool:
+    """Return whether a pupil came from another school; with ``year``, only well after that year began."""
+    first = pupil.first_enrolment
+    if first is None or (year and first.day < f"{year[:4]}-{_LATE_FROM}"):
+        return False
+    enrolment = view.history.find(pupil.pseudonym, first.record)
+    return enrolment is not None and enrolment.record.fields.get("entry_type") == "transfer"
