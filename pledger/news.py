@@ -13,6 +13,7 @@ NewsCode: TypeAlias = Literal[
     "clock.wrong",
     "colleagues.failed",
     "colleagues.file_refused",
+    "colleagues.second_greeting",
     "entry.dropped",
     "entry.recorded",
     "entry.refused",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -10,16 +9,43 @@ import click
 from cli.terminal import output
 from cli.terminal.options import HEX32, command
 from cli.terminal.prompts import with_session
+from ledger.days import day_of
 from pledger.drafts.cells import clean
+from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.workspace.colleagues.exchange import add_colleague, exchange, read_colleagues, write_colleagues
+from pledger.protocol.check_code import parse_code
+from pledger.workspace.colleagues.exchange import (
+    add_by_code,
+    add_colleague,
+    ask_to_be_added,
+    exchange,
+    read_colleagues,
+    set_folder,
+    write_colleagues,
+)
+from pledger.workspace.colleagues.greetings import Terms
 from pledger.workspace.sync.session import Session
 
+_CODE_CHARS_MAX = 40
+"""A typed text that is longer is meant as a key."""
 
-@command("colleagues", "pledger staff colleagues", "pledger staff colleagues --folder .")
-@click.option("--add", type=HEX32, metavar="KEY", help="Add the colleague with this key.")
+
+def _parse_person(context: click.Context, option: click.Parameter, typed: str | None) -> str | bytes | None:
+    """Return a typed check code as a text, and a typed key as bytes."""
+    if typed is None:
+        return None
+    key: bytes | None = HEX32.convert(typed, option, context) if len(typed) > _CODE_CHARS_MAX else None
+    return key or parse_code(typed)
+
+
+@command("colleagues", "pledger staff colleagues", "pledger staff colleagues --join --folder .")
+@click.option("--join", is_flag=True, help="Print a check code, by which a colleague adds you.")
+@click.option(
+    "--add", metavar="CODE|KEY", callback=_parse_person, help="Add the colleague with this check code or key."
+)
 @click.option("--name", default="", help="What to call that colleague here.")
-@click.option("--remove", type=HEX32, metavar="KEY", help="Send this colleague nothing new.")
+@click.option("--names-only", is_flag=True, help="Send that colleague names and classes, but no records.")
+@click.option("--remove", metavar="CODE|KEY", callback=_parse_person, help="Send this colleague nothing new.")
 @click.option(
     "--folder",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
@@ -27,25 +53,76 @@ from pledger.workspace.sync.session import Session
 )
 @with_session
 def colleagues_command(
-    session: Session, add: bytes | None, name: str, remove: bytes | None, folder: Path | None
+    session: Session,
+    join: bool,
+    add: str | bytes | None,
+    name: str,
+    names_only: bool,
+    remove: str | bytes | None,
+    folder: Path | None,
 ) -> None:
     """List or change the colleagues, and exchange names and entries with them.
 
-    Each of two colleagues adds the key of the other. A feed gets the class register, and no records.
+    The newcomer types --join and reads the check code out, and one colleague adds that code. With keys
+    instead, each of the two adds the other. A feed gets the class register, and no records.
     """
-    if add:
-        add_colleague(session, add, clean(name) or add.hex()[:16])
-    if remove:
-        write_colleagues(session.store, read_colleagues(session.store).without(remove))
+    if names_only and not add:
+        raise Usage("--names-only works only together with --add")
     if folder:
-        write_colleagues(session.store, replace(read_colleagues(session.store), folder=str(folder.resolve())))
-    taken, known, key = exchange(session), read_colleagues(session.store), session.signer.public_key.hex()
-    listed = [{"key": one.key.hex(), "name": one.name, "is_feed": one.is_feed} for one in known.all]
+        set_folder(session.store, folder.resolve())
+    if isinstance(add, str):
+        add_by_code(session, add, Terms(name=clean(name) or say("Colleague"), is_names_only=names_only))
+    elif add:
+        add_colleague(session, add, clean(name) or add.hex()[:16], is_names_only=names_only)
+    if remove:
+        known = read_colleagues(session.store)
+        others = known.without_greeting(remove) if isinstance(remove, str) else known.without(remove)
+        write_colleagues(session.store, others)
+    if join:
+        ask_to_be_added(session)
+    _show_colleagues(session, exchange(session))
+
+
+def _show_colleagues(session: Session, taken: int) -> None:
+    known, key = read_colleagues(session.store), session.signer.public_key.hex()
+    stage = known.stage(session.now().date())
+    code = known.own_code.code if known.own_code and stage == "waiting" else None
+    listed = [
+        {"key": one.key.hex(), "name": one.name, "is_feed": one.is_feed, "is_names_only": one.is_names_only}
+        for one in known.all
+    ]
+    awaited = [
+        {"check_code": sent.code, "name": sent.terms.name, "until": day_of(sent.last_day).isoformat()}
+        for sent in known.greetings
+    ]
     output.show(
-        {"key": key, "folder": known.folder, "colleagues": listed, "entries_taken": taken},
+        {
+            "key": key,
+            "folder": known.folder,
+            "colleagues": listed,
+            "entries_taken": taken,
+            "check_code": code,
+            "is_code_contested": stage == "contested",
+            "awaited": awaited,
+        },
         say("Your key: {key}", key),
         say("Shared folder: {folder}", known.folder or "-"),
+        *([say("Read this check code out to the colleague who adds you: {code}", code)] if code else []),
+        *(
+            [say("Two people have used your check code. Get a new one with --join.")]
+            if stage == "contested"
+            else []
+        ),
         *(f"{one.key.hex()}  {one.name}" for one in known.all),
+        *(
+            say(
+                "{code}  {name}: no answer yet; the last day is {day}",
+                one["check_code"],
+                one["name"],
+                one["until"],
+            )
+            for one in awaited
+        ),
     )
 
 

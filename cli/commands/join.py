@@ -31,7 +31,6 @@ from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import (
     KEY_FILE,
     WorkspaceFolder,
-    check_unit,
     connect_workspace,
     open_workspace,
 )
@@ -41,6 +40,7 @@ from pledger.workspace.sync.joining import (
     ask_for_rights,
     checked_node,
     invitation_for,
+    invited_unit,
     make_joined_workspace,
     standing_of,
 )
@@ -124,10 +124,10 @@ def _join_as_staff(
     passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))
     if is_new:
         invitation = parse_invitation(typed)
-        if school is None and issuer is None:
+        if school is None and issuer is None and not invitation.unit:
             school = output.ask_line(say("Code of your school")) or None
-        unit, is_issuer = unit_of(school, issuer)
-        check_unit(unit)
+        named = unit_of(school, issuer) if school or issuer or not invitation.unit else ("", False)
+        unit, is_issuer = invited_unit(invitation, named[0], is_issuer=named[1])
         warn_of_cloud(home)
         node = checked_node(invitation)
         workspace = make_joined_workspace(home, node, passphrase(), unit=unit, is_issuer=is_issuer)

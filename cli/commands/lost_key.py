@@ -126,17 +126,14 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
         ("you", say("make a new key, on a clean computer"), f"pledger join INVITATION {unit}"),
         ("registrar", say("grants the new key"), "pledger admit CODE"),
         (
-            "colleague",
-            say(
-                "gives names and records to the new key: in pledger office under Settings, Colleagues, Add a "
-                "colleague"
-            ),
-            "pledger office",
+            "you",
+            say("name the shared folder, and read your check code out to a colleague"),
+            "pledger staff colleagues --join --folder FOLDER",
         ),
         (
-            "you",
-            say("add that colleague too, on the same page, and load the colleague's lists"),
-            "pledger office",
+            "colleague",
+            say("types the code, and so gives names and records to the new key"),
+            "pledger staff colleagues --add CODE",
         ),
         (
             "you",

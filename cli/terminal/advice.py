@@ -223,18 +223,16 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     OtherWorkspace: Advice(
         terminal=Sentence(
-            "to keep this workspace, open pledger office there, save a file for your other computer "
-            "(Settings, Colleagues), and load it here. To keep both, give one of them its own key: pledger "
-            "join INVITATION --home FOLDER"
+            "to keep this workspace, type pledger staff backup in the other one, and pledger staff restore "
+            "here. To keep both, give one of them its own key: pledger join INVITATION --home FOLDER"
         ),
         page_text=Sentence(
             "Your key was used on another computer too, or in an older copy of this folder. Pupils who were "
             "enrolled there would be entered twice, so nothing was signed or sent."
         ),
         page_todo=Sentence(
-            "On the other computer open Settings, Colleagues, and save a file for your other computer. Load "
-            "it here on the same page, and work on this computer only. If there is no other computer, call "
-            "the registrar."
+            "On the other computer, open Settings and save a backup. Put that backup back here, and then "
+            "work on this computer only. If there is no other computer, call the registrar."
         ),
     ),
     Refused: Advice(

@@ -14,6 +14,10 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     "clock.wrong": Sentence("this computer's clock says {here}, the node's {there} (UTC)"),
     "colleagues.failed": Sentence("nothing was exchanged with colleagues: {problem}"),
     "colleagues.file_refused": Sentence("a file in the shared folder was not taken: {problem}"),
+    "colleagues.second_greeting": Sentence(
+        "two different people have used your check code, so this computer exchanges nothing with either of "
+        "them. Get a new code, and read it out to one colleague only"
+    ),
     "entry.dropped": Sentence(
         "entry {entry}, which had waited, has records that the node calls recorded already. They "
         "were dropped here: {records}"

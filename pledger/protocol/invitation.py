@@ -2,7 +2,8 @@
 
 ::
 
-    invitation = URL "#" base32(ledger id, hash of the newest roster, first 2 bytes of the SHA-256 of both)
+    invitation = URL "#" base32(ledger id, hash of the newest roster, unit, first 2 bytes of their SHA-256)
+    unit       = nothing | byte 0 and the code of a school | byte 1 and the code of an issuer
 
 An invitation is no secret and gives no rights, but it must come by a trusted way. The ledger id alone is not
 enough: the keys of the first roster can sign a second version 2 for ever. So a reader refuses every chain of
@@ -15,6 +16,7 @@ import base64
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from ledger.errors import Malformed, VerificationError
@@ -31,7 +33,7 @@ OTHER_HISTORY = Sentence(
 _HASH_BYTES = 32
 _CHECKSUM_BYTES = 2
 """Enough to tell a typing error from the invitation to another ledger."""
-_FORM = re.compile(r"(?P<url>https?://[A-Za-z0-9.:\[\]_/-]+)#(?P<letters>[a-zA-Z2-7]{106})")
+_FORM = re.compile(r"(?P<url>https?://[A-Za-z0-9.:\[\]_/-]+)#(?P<letters>[a-zA-Z2-7]{106,256})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,10 +63,15 @@ class Invitation:
     ledger_id: bytes
     roster_hash: bytes
     """Hash of the roster version that was the newest when the invitation was made."""
+    unit: str = ""
+    """Code of the school or issuer whose staff is invited. Release 0.1.0 reads only invitations without."""
+    is_issuer: bool = False
 
     def __str__(self) -> str:
-        hashes = self.ledger_id + self.roster_hash
-        letters = base64.b32encode(hashes + _checksum(hashes)).decode().rstrip("=").lower()
+        data = self.ledger_id + self.roster_hash
+        if self.unit:
+            data += bytes([self.is_issuer]) + self.unit.encode()
+        letters = base64.b32encode(data + _checksum(data)).decode().rstrip("=").lower()
         return f"{self.url}#{letters}"
 
     def check_rosters(self, rosters: Sequence[Roster]) -> None:
@@ -107,17 +114,24 @@ def parse_invitation(text: str) -> Invitation:
     Spaces and line ends are ignored, because mail programs break long lines.
     """
     if match := _FORM.fullmatch("".join(text.split())):
-        data = base64.b32decode(f"{match['letters']}======", casefold=True)
-        hashes, checksum = data[:-_CHECKSUM_BYTES], data[-_CHECKSUM_BYTES:]
-        if checksum == _checksum(hashes):
-            return Invitation(
-                url=match["url"], ledger_id=hashes[:_HASH_BYTES], roster_hash=hashes[_HASH_BYTES:]
-            )
+        with suppress(ValueError):  # no base32 has this length, or the unit is not UTF-8
+            letters = match["letters"]
+            decoded = base64.b32decode(letters + "=" * (-len(letters) % 8), casefold=True)
+            data, checksum = decoded[:-_CHECKSUM_BYTES], decoded[-_CHECKSUM_BYTES:]
+            sort, unit = data[2 * _HASH_BYTES :][:1], data[2 * _HASH_BYTES + 1 :].decode()
+            if checksum == _checksum(data) and sort in ((b"\0", b"\1") if unit else (b"",)):
+                return Invitation(
+                    url=match["url"],
+                    ledger_id=data[:_HASH_BYTES],
+                    roster_hash=data[_HASH_BYTES : 2 * _HASH_BYTES],
+                    unit=unit,
+                    is_issuer=sort == b"\1",
+                )
     raise Malformed(
         "this is not a whole invitation: copy it again, from http to its last letter. The agency prints it "
         "with pledger invite"
     )
 
 
-def _checksum(hashes: bytes) -> bytes:
-    return hashlib.sha256(hashes).digest()[:_CHECKSUM_BYTES]
+def _checksum(data: bytes) -> bytes:
+    return hashlib.sha256(data).digest()[:_CHECKSUM_BYTES]

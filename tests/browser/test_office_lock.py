@@ -88,7 +88,7 @@ def test_a_double_click_on_open_sends_nothing(window: OfficeWindow) -> None:
     """The second click may hit a button of the next page, which nobody has read yet."""
     browser = window.browser
     window.open("colleagues")
-    for name in ("name", "key"):
+    for name in ("name", "code"):
         browser.type(name, "a visitor's key")
     press = "document.querySelector('main form').requestSubmit()"
     browser.driver.execute_cdp_cmd(

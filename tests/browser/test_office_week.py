@@ -11,7 +11,7 @@ from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.i18n import Language, in_language
 from pledger.spoken import texts
-from tests.browser.office_window import OfficeWindow, Sit
+from tests.browser.office_window import Sit
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import AS_CLASS, AS_MARKS, Clerk, clerk_of, grant
 
@@ -29,12 +29,12 @@ def marks(term: str, *rows: tuple[str, str, str]) -> str:
 
 
 @pytest.fixture
-def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
-    """A clerk with a class and its marks, and a colleague who begins."""
+def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
+    """A clerk with a class and its marks."""
     agency = found_agencies(tmp_path / "agencies")["district"]
     nodes.serve(agency)
-    grant(agency, "clerk", "colleague")
-    clerk, colleague = (clerk_of(agency, tmp_path / name, name) for name in ("clerk", "colleague"))
+    grant(agency, "clerk")
+    clerk = clerk_of(agency, tmp_path / "clerk")
     roster = "\n".join(["Фамилия Имя Отчество;Класс", *(f"{name};7а" for name in (ALENA, TIHON, VARVARA))])
     notice = ("--notice-hash", "ab" * 32, "--shown-on", f"{YEAR[:4]}-09-01")
     entry = (f"--set=date={YEAR[:4]}-09-01", "--set=entry_type=next_year", "--set=class_level=7")
@@ -49,16 +49,14 @@ def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
     }
     for name, text in files.items():
         clerk.type("import", clerk.file(name, text), "--yes", *AS_MARKS, "--set", "scale=ru5")
-    return clerk, colleague
+    return clerk
 
 
 @pytest.mark.parametrize(
     ("language", "with_script"), [("ru", True), pytest.param("en", False, marks=pytest.mark.long)]
 )
-def test_the_errands_of_a_week(
-    clerks: tuple[Clerk, Clerk], sit: Sit, language: Language, with_script: bool
-) -> None:
-    window = sit(clerks[0], language, with_script=with_script)
+def test_the_errands_of_a_week(clerk: Clerk, sit: Sit, language: Language, with_script: bool) -> None:
+    window = sit(clerk, language, with_script=with_script)
     window.unlock()
     say, press, browser = window.say, window.press, window.browser
 
@@ -132,51 +130,6 @@ def test_the_errands_of_a_week(
     assert TIHON in browser.text
 
 
-def add_colleague(window: OfficeWindow, colleague: Clerk, folder: Path | None = None) -> None:
-    """Add a colleague on the open page, and name the shared folder if one is given."""
-    window.fill("name", colleague.name)
-    window.fill("key", colleague.key)
-    window.press(window.say("Add"))
-    if folder:
-        window.fill("folder", str(folder))
-        window.press(window.say("Save"))
-
-
 def spoken(language: Language, term: str) -> str:
     """Return what forms call a term."""
     return in_language(Sentence(texts()["word"]["term"][term]), language)
-
-
-@pytest.mark.parametrize("language", ["ru", pytest.param("en", marks=pytest.mark.long)])
-def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
-    clerks: tuple[Clerk, Clerk], sit: Sit, language: Language, tmp_path: Path
-) -> None:
-    first, second = (sit(clerk, language) for clerk in clerks)
-    first.unlock()
-    second.unlock()
-    say, folder = first.say, tmp_path / "drive"
-    folder.mkdir()
-    assert say("Has somebody of your school worked with pledger before?") in second.browser.text
-    second.press(say("Take over from a colleague"))
-    first.open("colleagues")
-    for window, colleague in ((first, clerks[1]), (second, clerks[0])):
-        add_colleague(window, colleague, folder)
-    second.press(say("Classes"))
-    second.press("7а")
-    second.find("сказ")
-    second.press("4")
-    second.choose("wrong", "value")
-    second.fill("value", "5")
-    second.press(say("Check it"))
-    assert say("Recorded.") in second.press(say("Sign"))
-
-    grant(clerks[0].agency, "new")
-    new = clerk_of(clerks[0].agency, tmp_path / "new", "new")
-    second.open("colleagues")
-    second.unfold(say("Add a colleague"))
-    add_colleague(second, new)
-    third = sit(new, language)
-    third.unlock()
-    third.press(say("Take over from a colleague"))
-    add_colleague(third, clerks[1], folder)
-    assert "5" in third.find("сказ"), "the correction too"

@@ -15,11 +15,11 @@ routes = Routes()
 
 @routes.get("settings")
 def show_settings(office: Office, request: PageRequest) -> Answer:
-    """Show the settings page: the user's preferences, public key, workspace data and number of colleagues."""
+    """Show the settings page: the user's preferences, key, workspace data and number of colleagues."""
     view = office.view()
     return page(
         "settings.html",
-        key=view.own_key.hex(),
+        key=view.own_key.hex()[:16],
         settings=view.workspace.settings,
         colleagues=len(view.colleagues.all),
         minutes=LOCK_AFTER_MIN,

@@ -17,7 +17,6 @@ from pledger.base.keyfile import check_new_passphrase
 from pledger.i18n import say, translated
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import (
-    check_unit,
     connect_workspace,
     open_workspace,
     put_aside,
@@ -27,9 +26,11 @@ from pledger.workspace.sync.joining import (
     ask_for_rights,
     checked_node,
     invitation_for,
+    invited_unit,
     kept_request,
     make_joined_workspace,
 )
+from pledger.workspace.sync.school_name import fetch_missing_name
 
 routes = Routes()
 ASIDE = Sentence("archive the folder")
@@ -42,7 +43,7 @@ def only_without_key(screen: Screen) -> Screen:
 
 
 def show_form(office: Office, request: PageRequest) -> Answer:
-    """Show the set-up form: invitation and school from the registrar, and a new passphrase."""
+    """Show the set-up form: the invitation, and a new passphrase."""
     return page("first.html", invitation="", unit="", is_issuer="")
 
 
@@ -51,7 +52,8 @@ def make_key(office: Office, request: PageRequest) -> Answer:
     typed = {name: request.text(name) for name in ("invitation", "unit", "is_issuer")}
     try:
         invitation = parse_invitation(typed["invitation"])
-        unit, passphrase = check_unit(typed["unit"]), _passphrase(request)
+        unit, is_issuer = invited_unit(invitation, typed["unit"], is_issuer=bool(typed["is_issuer"]))
+        passphrase = _passphrase(request)
     except LedgerError as error:
         return page("first.html", error=describe_error(error), **typed, status=422)
 
@@ -59,9 +61,7 @@ def make_key(office: Office, request: PageRequest) -> Answer:
         """Check the node, make the key, and leave the request at the node."""
         try:
             node = checked_node(invitation, shown.cancel)
-            workspace = make_joined_workspace(
-                office.home, node, passphrase, unit=unit, is_issuer=bool(typed["is_issuer"])
-            )
+            workspace = make_joined_workspace(office.home, node, passphrase, unit=unit, is_issuer=is_issuer)
         except LedgerError as error:
             return page("first.html", error=_describe_node_error(error), **typed)
         office.unlock(passphrase)
@@ -76,7 +76,7 @@ def make_key(office: Office, request: PageRequest) -> Answer:
 
 @routes.get("first/key", needs_node=False)
 def show_key(office: Office, request: PageRequest) -> Answer:
-    """Show the check code that the registrar needs, and the user's public key."""
+    """Show the check code for the registrar, and the form by which a newcomer joins her colleagues."""
     return _key_page(office)
 
 
@@ -84,9 +84,9 @@ def _key_page(office: Office, error: ErrorMessage | None = None) -> Page:
     workspace, asked = open_workspace(office.home), kept_request(office.home)
     return page(
         "key.html",
-        key=workspace.public_key().hex(),
         settings=workspace.settings,
         code=asked and asked.check_code,
+        is_new=not (office.first_step or office.view().register.pupils or office.view().colleagues.all),
         error=error,
     )
 
@@ -97,6 +97,7 @@ def check_grant(office: Office, request: PageRequest) -> Job:
     session = yield say("Asking the server")
     office.fetch_keys(session)
     if office.has_rights:
+        fetch_missing_name(session)
         return GoTo("classes")
     ask_for_rights(open_workspace(office.home), lambda: session.signer, office.now().date())
     return GoTo("first/key")
@@ -138,7 +139,7 @@ def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessa
     unsent = count_unsent(workspace.database_path)
     return page(
         "lost.html",
-        key=workspace.public_key().hex(),
+        key=workspace.public_key().hex()[:16],
         unsent=unsent,
         words=ASIDE,
         error=error,

@@ -45,6 +45,13 @@ document.querySelectorAll("#form #kind").forEach((kind) => kind.addEventListener
     part.hidden = !part.dataset.kinds.split(" ").includes(kind.value);
   }
 }));
+// The first page asks for the school only if the pasted invitation is of the short form, which names none.
+for (const part of document.querySelectorAll("[data-school]")) {
+  const {invitation, unit} = part.closest("form").elements;
+  const show = () => { part.hidden = !unit.value && !/#\w{106}$/.test(invitation.value.replace(/\s/g, "")); };
+  invitation.addEventListener("input", show);
+  show();
+}
 
 // Once the office is locked or has ended, no page shows what it had. Back loads a page anew. The page of a locked
 // office goes when it has ended: browsers keep a passphrase that nobody took, and send it again.
@@ -59,9 +66,11 @@ addEventListener("submit", (event) => {
   isLeaving = true;
   if (document.querySelector("[data-again]") && performance.now() - begin < 1000) event.preventDefault();
 });  // by a double click on "Open" nobody has read what stands here
+const joining = document.querySelector("[data-joining]");  // a newcomer waits for her classes
 const watch = async () => {
   const answer = await fetch(`${home}session${isUsed ? "?used" : ""}`).catch(() => null);
   const now = answer && answer.ok ? await answer.text() : "";
+  if (now && joining && answer.headers.get("Joining") !== joining.dataset.joining) return location.reload();
   isUsed = false;
   failed = now ? 0 : failed + 1;
   if ((now && (!session || now === session)) || isLeaving || failed === 1) {

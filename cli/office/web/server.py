@@ -166,7 +166,9 @@ class Server:
         self.office.note_page()
         if "used" in request.query:
             self.office.note_use()
-        return web.Response(text=str(self.office.lock_count))
+        return web.Response(
+            text=str(self.office.lock_count), headers={"Joining": str(self.office.joining_count)}
+        )
 
     async def _show_form_result(self, request: web.Request) -> web.StreamResponse:
         route = self.office.kept(request.match_info["name"], Route)

@@ -10,7 +10,7 @@ import datetime
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from pathlib import Path
 from typing import Literal
@@ -29,7 +29,7 @@ from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.environment import CancelSwitch
-from pledger.protocol.invitation import Invitation, is_invitation, parse_invitation
+from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
 from pledger.protocol.join_request import (
     JOIN_BYTES_MAX,
     Applicant,
@@ -45,6 +45,7 @@ from pledger.workspace.store.folder import (
     Settings,
     Target,
     WorkspaceFolder,
+    check_unit,
     connect_workspace,
     make_workspace,
 )
@@ -116,6 +117,30 @@ def _proven_standing(key: bytes, node: CheckedNode) -> Procedure[Standing | None
     records = map(parse_governance, leaf.entry.bodies)
     kinds = {type(record) for record in records if isinstance(record, Grant | Revoke) and record.key == key}
     return "revoked" if Revoke in kinds else "granted" if kinds else None
+
+
+def invited_unit(invitation: Invitation, typed: str, *, is_issuer: bool) -> tuple[str, bool]:
+    """Return the code of the newcomer's school or issuer, and whether it is an issuer.
+
+    Raises `Usage` if the invitation and the ``typed`` code disagree, or if neither names one.
+    """
+    if not invitation.unit:
+        if not typed:
+            raise Usage("This invitation does not name your school. Ask the registrar for the school's code.")
+        return check_unit(typed), is_issuer
+    if typed and (typed, is_issuer) != (invitation.unit, invitation.is_issuer):
+        raise Usage(
+            "This invitation is for {unit}. Leave out the school's code, or ask for another invitation.",
+            check_unit(invitation.unit),
+        )
+    return check_unit(invitation.unit), invitation.is_issuer
+
+
+def invitation_for_colleagues(workspace: WorkspaceFolder) -> Invitation:
+    """Return the invitation by which further staff join the workspace's school."""
+    settings = workspace.settings
+    invitation = invitation_to(settings.url, workspace.rosters())
+    return replace(invitation, unit=settings.unit, is_issuer=settings.is_issuer)
 
 
 def make_joined_workspace(

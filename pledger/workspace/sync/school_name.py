@@ -5,23 +5,35 @@ The workspace keeps a copy, so that report cards can be printed without the node
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from pledger.client.http_client import TIMEOUT_S
+from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import ask_organisations
 from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 from pledger.workspace.sync.session import Session
 
 REGISTRATION = SealedValue("registration", Organisation)
 """The school as the node named it last. All fields are empty before the first answer."""
 
 
-def refresh_registration(session: Session) -> Organisation:
+def fetch_missing_name(session: Session) -> None:
+    """Fetch the school's name if the workspace has none yet. Without an answer it stays unknown."""
+    if not REGISTRATION.read(session.store).title:
+        with suppress(Unreachable, ProblemAnswer):  # staff can work offline, and before they have rights
+            refresh_registration(session, LOOK_TIMEOUT_S)
+
+
+def refresh_registration(session: Session, timeout_s: float = TIMEOUT_S) -> Organisation:
     """Fetch, store and return the school's registered name.
 
     Raises `Unreachable` without an answer, and `ProblemAnswer` if the key has no rights.
     """
     known = REGISTRATION.read(session.store)
     unit = session.workspace.settings.unit
-    named = next((school for school in session.ask(ask_organisations) if school.id == unit), known)
+    named = next((school for school in session.ask(ask_organisations, timeout_s) if school.id == unit), known)
     if named != known:
         REGISTRATION.write(session.store, named)
     return named

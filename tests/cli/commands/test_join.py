@@ -108,15 +108,19 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     founder.init("--school", "school-7", "--record-schema", "russia")
     founder.serve(nodes)
     feed, roster, marks = beside(founder, "feed"), tmp_path / "class.csv", tmp_path / "marks.jsonl"
-    made = feed.ask("join", invitation_of(founder), "--school", "school-7")
+    made = feed.ask("join", founder.ask("invite", "--school", "school-7")["invitation"])
     rights = ("--role", "feed", "--kinds", "subject_result", "--until", LAST_DAY, "--yes")
     assert "has one key so far" in founder.say("admit", made["check_code"], *rights)
     at_rest(nodes)
     assert feed.ask("join")["is_admitted"]
     roster.write_text(ROSTER, encoding="utf-8")
     founder.say("import", roster, "--yes", *NOTICE)
-    office = founder.ask("staff", "colleagues", "--add", made["key"], "--folder", tmp_path)["key"]
-    feed.say("staff", "colleagues", "--add", office, "--name", "Office", "--folder", tmp_path)
+    founder.say("staff", "colleagues", "--add", "7K2M", "--folder", tmp_path, code=2)
+    awaited = founder.ask("staff", "colleagues", "--add", made["check_code"], "--folder", tmp_path)["awaited"]
+    assert [sent["check_code"] for sent in awaited] == [made["check_code"]]
+    feed.say("staff", "colleagues", "--join", "--folder", tmp_path)
+    [added] = founder.ask("staff", "colleagues")["colleagues"]
+    assert (added["key"], added["is_feed"]) == (made["key"], True)
     fields = dict(pair.split("=") for pair in MARK_FIELDS)
     marks.write_text(json.dumps({"pupil": "7a-01", "kind": "subject_result", "fields": fields}))
     assert feed.ask("import", marks, "--source", "marks", "--unattended")["recorded"] == 1

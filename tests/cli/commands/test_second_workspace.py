@@ -9,7 +9,7 @@ import pytest
 
 from pledger.errors import OtherWorkspace
 from pledger.workspace.recording.corrections import Corrector, record_corrections
-from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk, exchange
+from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk
 from tests.support.pupil_changes import at_work, move_up
 
 NEW = ROSTER.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
@@ -36,9 +36,14 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
     ):
         refused = copy.type(*words, code=4).stderr
         assert clerk.entries()[-1].entry_id.hex()[:16] in refused
-        assert all(words in refused for words in ("pledger office", "Colleagues", "pledger join"))
+        assert all(
+            words in refused for words in ("pledger staff backup", "pledger staff restore", "pledger join")
+        )
         assert copy.entries() == before
-    exchange(clerk, copy)
+    move_up(clerk, "7", "8", "2025-09-01")
+    clerk.type("staff", "backup", clerk.folder)
+    copy.type("staff", "restore", clerk.folder)
+    assert copy.classes() == clerk.classes()
     assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym
     assert copy.ask("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01")["recorded"] == 1
     assert (

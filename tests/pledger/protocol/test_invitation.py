@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from ledger.errors import Malformed, VerificationError
@@ -20,9 +22,18 @@ def test_an_invitation_survives_a_mail_program() -> None:
     assert parse_invitation(f" {text[:70]}\r\n{text[70:].upper()}\n") == INVITATION
 
 
-def test_a_cut_or_mistyped_invitation_is_no_invitation() -> None:
-    """Half an invitation must not count as an invitation without a roster."""
-    text = str(INVITATION)
+@pytest.mark.parametrize("unit", ["7", "school-7", "я" * 40])
+@pytest.mark.parametrize("is_issuer", [False, True])
+def test_an_invitation_can_name_the_school(unit: str, is_issuer: bool) -> None:
+    named = replace(INVITATION, unit=unit, is_issuer=is_issuer)
+    assert parse_invitation(str(named)) == named
+    assert len(str(INVITATION).partition("#")[2]) == 106, "release 0.1.0 reads only this form"
+
+
+@pytest.mark.parametrize("unit", ["", "school-7"])
+def test_a_cut_or_mistyped_invitation_is_no_invitation(unit: str) -> None:
+    """Half an invitation must not count as an invitation without a roster, or without a school."""
+    text = str(replace(INVITATION, unit=unit))
     for at in range(len(INVITATION.url), len(text) - 1):
         for damaged in (text[:at], text[:at] + ("b" if text[at] == "a" else "a") + text[at + 1 :]):
             with pytest.raises(Malformed, match="not a whole invitation"):

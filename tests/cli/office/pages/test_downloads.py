@@ -96,17 +96,17 @@ def test_an_erasure_names_the_downloads_that_have_the_record(clerk: Clerk) -> No
         assert "7a-01.csv" not in office.get("classes")
 
 
-def test_an_erasure_names_a_saved_proof_and_a_file_for_a_colleague(clerk: Clerk) -> None:
+def test_an_erasure_names_a_saved_proof_and_a_download(clerk: Clerk) -> None:
     [mark] = [record for record in clerk.records() if record.fields.get("value") == "5"]
     clerk.type("prove", mark.hash.hex(), "-o", clerk.folder / "proof.json")
     clerk.type("prove", mark.hash.hex(), "-o", clerk.folder / "nowhere" / "proof.json", code=5)
     with unlocked_office(clerk.home) as office:
-        office.get("colleagues")
-        saved(office, "Save a file for my other computer")
+        open_pupil(office, ALENA)
+        saved(office, "marks")
     with lying_node(mark.hash):
         clerk.type("outbox", "send")
     named = [Path(note.name).suffix for note in read_downloads(clerk.store) if note.has_erased]
-    assert named == [".json", ".pledger"]
+    assert named == [".json", ".csv"]
 
 
 @pytest.mark.parametrize(("language", "other"), [("en", "ru"), ("ru", "en")])

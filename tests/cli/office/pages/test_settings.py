@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from cli.office.web.state import read_preferences
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.clerks import Clerk, grant
 from tests.support.family_slips import slips_of
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -24,34 +23,6 @@ def public(name: str) -> str:
 def office(offline_clerk: Clerk) -> Iterator[OfficeClient]:
     with unlocked_office(offline_clerk.home) as office:
         yield office
-
-
-@pytest.mark.slow
-def test_a_colleague_takes_over_from_the_pages(
-    offline_clerk: Clerk, office: OfficeClient, nodes: Nodes, tmp_path: Path
-) -> None:
-    """The names go by file, and a stranger's key is refused."""
-    clerk, stranger = offline_clerk, public("stranger")
-    colleague = clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk", "colleague")
-    clerk.type("outbox", "send")
-    assert "If you fall ill" in office.get("settings")
-    office.follow("Colleagues")
-    assert "this key has no rights" in office.press("Add", name="a stranger", key=stranger)
-    office.get("colleagues")
-    assert "Marina gets your lists from now on" in office.press("Add", name="Marina", key=colleague.key)
-    office.press("Save a file")
-    assert "Сказкина".encode() not in office.saved
-    with unlocked_office(colleague.home) as other:
-        assert "Has somebody of your school worked with pledger before?" in other.get("classes")
-        other.follow("Take over from a colleague")
-        file = {"file": ("names.pledger", office.saved)}
-        assert "a key that you have not added" in other.press("Take the file", files=file)
-        other.get("colleagues")
-        assert "3 pupils are new here" in other.press("Take the file", files=file, key=clerk.key)
-        assert "7а" in other.get("classes")
-    assert "If you fall ill" not in office.get("classes")
 
 
 @pytest.mark.slow

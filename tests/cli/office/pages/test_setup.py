@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from ledger.schema.vocabulary import About
 from pledger.protocol.invitation import parse_invitation
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import clerk_of
+from tests.support.clerks import ROSTER, clerk_of, grant
 from tests.support.new_users import LAST_DAY, NewUser
-from tests.support.office_client import OfficeClient
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.rest import at_rest
 from tests.support.staff_workspace import PASSPHRASE, UNIT
 
@@ -36,11 +37,12 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
 ) -> None:
     """The node is restarted meanwhile, and gets the request again."""
     registrar = NewUser(tmp_path / "registrar")
-    invitation = registrar.init("--no-school")["invitation"]
+    registrar.init("--no-school")
+    invitation = registrar.ask("invite", "--school", UNIT)["invitation"]
     node = registrar.serve(nodes)
     at_rest(nodes)
     phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
-    said = office.press("Make the key", invitation=invitation, unit=UNIT, **phrases)
+    said = office.press("Make the key", invitation=invitation, **phrases)
     code = said.partition("read this check code out:")[2].split()[0]
     node.stop()
     registrar.serve(nodes)
@@ -48,6 +50,18 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
     at_rest(nodes)
     assert "Begin with the list" in office.press("Do I have rights now?")
+    assert "It was the model notice" in office.get("add")
+
+
+def test_the_model_notice_is_offered_straight_after_the_admission(
+    agency: Agency, nodes: Nodes, tmp_path: Path
+) -> None:
+    """The office has not asked the node since the registrar's grant."""
+    nodes.serve(agency)
+    with unlocked_office(clerk_of(agency, tmp_path / "home").home) as office:
+        grant(agency, "clerk", about=About(title="Oakfield", town="", telephone=""))
+        office.get("import")
+        assert "It was the model notice" in office.press("Next", files={"file": ("a.csv", ROSTER.encode())})
 
 
 def test_no_key_is_made_by_what_is_wrong(
@@ -62,6 +76,11 @@ def test_no_key_is_made_by_what_is_wrong(
         ({"invitation": agency.invitation[:-3]}, "not a whole invitation"),
         ({"again": "another horse"}, "not the same"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
+        ({"unit": ""}, "does not name your school"),
+        (
+            {"invitation": str(replace(parse_invitation(agency.invitation), unit="school-9"))},
+            "is for school-9",
+        ),
         ({"unit": "our school!"}, "must be the code of a school"),
     ):
         assert told in office.press("Make the key", **paper(agency, **typed))

@@ -17,13 +17,14 @@ from cli.office.web.state import Office
 from ledger.crypto import SigningKey
 from pledger.workspace.store.folder import WorkspaceFolder, open_workspace
 from tests.support.clerks import Computer
-from tests.support.memory_ledger import World, key
+from tests.support.memory_ledger import World
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import AWARD, TIHON, new_record
 from tests.support.staff_workspace import PASSPHRASE, connected
 
+DOWNLOAD = "Everything, for Excel (XLSX)"
 NOTHING_DONE = "so nothing was done"
-OWN_KEY = key("visitor").public_key.hex()
+OWN_CODE = "7K2M-Q0ZD-41XB-N8RT-W5HE"
 
 
 @pytest.fixture
@@ -65,10 +66,10 @@ def test_a_form_of_a_visitor_is_shown_before_it_is_done(office: OfficeClient) ->
     """Otherwise the clerk's passphrase would give all records to the visitor's key."""
     office.get("colleagues")
     office.lock()
-    assert "Your input is kept" in office.press("Add", name="a visitor", key=OWN_KEY)
+    assert "Your input is kept" in office.press("Add", name="a visitor", code=OWN_CODE)
     assert "passphrase is wrong" in office.press("Open", passphrase="a guess of the visitor")
     assert NOTHING_DONE in office.press("Open", passphrase=PASSPHRASE)
-    assert OWN_KEY in office.html
+    assert OWN_CODE in office.html
     assert 'class="card" open>' in office.html, "nothing that he typed is folded away"
     assert not office.url.endswith("unlock"), "to load the page anew sends no passphrase"
 
@@ -103,10 +104,10 @@ def test_a_file_that_was_sent_too_late_is_chosen_again(office: OfficeClient) -> 
 
 def test_a_page_from_before_the_lock_does_nothing_after_it(office: OfficeClient, tab: OfficeClient) -> None:
     """The clerk unlocks the office in a tab; a visitor had filled in the form of another tab."""
-    tab.get("colleagues")
+    tab.get("signed")
     office.press("Lock")
     office.press("Open", passphrase=PASSPHRASE)
-    assert NOTHING_DONE in tab.press("Save a file for my other computer")
+    assert NOTHING_DONE in tab.press(DOWNLOAD)
     assert tab.saved == b""
 
 
@@ -126,7 +127,7 @@ def test_a_number_is_good_for_its_own_form(office: OfficeClient) -> None:
     office.get("classes")
     number = office.number
     office.press("Open", passphrase=PASSPHRASE)
-    office._go("POST", office.at("colleagues/file"), [("number", number)])
+    office._go("POST", office.at("colleagues/names"), [("number", number)])
     assert (office.status, office.saved) == (409, b"")
 
 
@@ -184,11 +185,11 @@ def test_the_first_request_after_a_night_s_sleep_finds_the_office_locked(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, is_form: bool
 ) -> None:
     """The monotonic clock has stood still, and some work is still under way."""
-    office.get("colleagues")
+    office.get("signed")
     asked = threading.Event()
     office.office.worker.begin("Sending", lambda work: GoTo("classes" if asked.wait() else ""))
     pass_by(monkeypatch, minutes=600)
-    said = office.press("Save a file for my other computer") if is_form else office.get("classes")
+    said = office.press(DOWNLOAD) if is_form else office.get("classes")
     asked.set()
     assert ("Your passphrase opens" in said, office.saved) == (True, b"")
 

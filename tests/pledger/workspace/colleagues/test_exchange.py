@@ -17,7 +17,6 @@ from pledger.workspace.colleagues.exchange import (
     add_colleague,
     add_file,
     exchange,
-    file_for,
     names_for,
     read_colleagues,
     write_colleagues,
@@ -30,7 +29,7 @@ from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, r
 from pledger.workspace.store.excused_marks import NO_MARKS, say_no_marks, without_mark
 from pledger.workspace.store.outbox import OutboxEntry
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, clerk_of, grant, live_records, stopped_node
+from tests.support.clerks import Clerk, clerk_of, file_for, grant, live_records, stopped_node
 from tests.support.lying_node import lying_node
 from tests.support.memory_ledger import key
 from tests.support.pupil_changes import at_work, join, rename
@@ -236,7 +235,7 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
     new = clerk_of(clerk.agency, clerk.home.with_name("new"), "new")
     with at_work(colleague) as session:
         add_colleague(session, bytes.fromhex(new.key), "the same with a new key")
-        data = file_for(session, bytes.fromhex(new.key)).data
+        data = file_for(session, bytes.fromhex(new.key))
     with at_work(new) as session:
         with pytest.raises(VerificationError, match="not added"):
             add_file(session, data)
@@ -331,7 +330,7 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
 def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """After the last day the folder is empty, no file is saved, and no name is taken."""
+    """After the last day the folder is empty, and no name is taken."""
     look(clerk, colleague, clerk)
     rename(clerk, "7a-02", "Небывалов Тихон Второй")
     look(clerk)
@@ -347,10 +346,6 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     look(colleague, clerk)
     assert clerk.register().pupils["7a-01"].name == "Сказкина Алёна"
     with at_work(clerk) as session:
-        with pytest.raises(LedgerError, match="has expired"):
-            file_for(session, bytes.fromhex(colleague.key))
-        with pytest.raises(LedgerError, match="only names"):
-            file_for(session, key("stranger").public_key)
         known = read_colleagues(session.store)
         again = replace(known.all[0], until="")
         write_colleagues(session.store, known.with_colleague(again))
@@ -415,7 +410,7 @@ def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Cle
     """A class register that names a portfolio twice could not be opened again."""
     with at_work(clerk) as session:
         whole = open_colleague_file(
-            file_for(session, bytes.fromhex(colleague.key)).data, key("district colleague")
+            file_for(session, bytes.fromhex(colleague.key)), key("district colleague")
         )
     first = replace(whole.pupils[0], local_id="7a-77")
     data = sealed(

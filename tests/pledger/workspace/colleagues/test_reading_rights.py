@@ -13,7 +13,6 @@ from cli.terminal.options import now
 from ledger.days import day_number
 from ledger.records.record import Record
 from pledger.drafts.rows import make_records
-from pledger.errors import Usage
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.signed_request import ask_read
 from pledger.workspace.colleagues import exchange as colleagues
@@ -163,8 +162,6 @@ def test_the_folder_follows_the_grants(
     Registrar(clerk.agency).staff("revoke", teacher.key)
     meet(clerk)
     assert not any(waiting())
-    with pytest.raises(Usage, match="no rights"):
-        exchange(clerk, teacher)
 
 
 def test_a_teachers_pages_offer_only_marks(clerk: Clerk, teacher: Clerk) -> None:

@@ -29,7 +29,7 @@ from ledger.records.record import Record, make_record
 from ledger.schema.record_types import school_year
 from node.records.read import RecordAccess
 from pledger.errors import ListRefused, Usage
-from pledger.workspace.colleagues.exchange import add_file, exchange, file_for, read_colleagues
+from pledger.workspace.colleagues.exchange import add_file, exchange, read_colleagues
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
 from pledger.workspace.feed.decisions import decide_cases, open_cases
 from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
@@ -333,9 +333,9 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
     school.feed.type("correct", school.name("M-002"), "value=2", "--yes", code=4)  # it cannot read the record
     rename(school.feed, "M-001", "Подменов Тихон")
     with at_work(school.clerk) as session:
-        for_feed, everything = file_for(session, school.feed.signer.public_key), session.outbox.entries()
+        exchange(session)
+        everything = session.outbox.entries()
     with at_work(school.feed) as session:
-        assert add_file(session, for_feed.data).entries == 0
         exchange(session)
         assert session.shared.entries() == []
         session.shared.update(*everything)  # as if the feed had stolen a copy

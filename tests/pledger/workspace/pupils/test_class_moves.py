@@ -5,13 +5,23 @@ from __future__ import annotations
 import pytest
 
 from pledger.errors import ListRefused, Usage
-from pledger.workspace.colleagues.exchange import add_file, file_for
+from pledger.workspace.colleagues.exchange import add_file
 from pledger.workspace.importing.preview import school_of
 from pledger.workspace.model.pupil import search_pupils
 from pledger.workspace.store.database import writing
 from pledger.workspace.store.outbox import refused
 from tests.support.agencies import Nodes
-from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, colleague_of, exchange, go_online, grant
+from tests.support.clerks import (
+    NOTICE,
+    RESULTS,
+    ROSTER,
+    Clerk,
+    colleague_of,
+    exchange,
+    file_for,
+    go_online,
+    grant,
+)
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
 
@@ -199,12 +209,12 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
     new_clerk.enrol("--offline")
     pseudonyms = new_clerk.register().pseudonyms()
     with at_work(new_clerk) as session:
-        data = file_for(session, session.signer.public_key).data
+        data = file_for(session, session.signer.public_key)
     with writing(new_clerk.workspace.database_path) as database:
         database.execute("DELETE FROM entries")
     assert new_clerk.register().pseudonyms() == {}
     with at_work(new_clerk) as session:
-        add_file(session, data)
+        add_file(session, data, session.signer.public_key)
     go_online(new_clerk, nodes)
     assert new_clerk.enrol()["recorded"] == 0
     assert new_clerk.enrol("--again")["recorded"] == 6

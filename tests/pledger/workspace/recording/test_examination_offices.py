@@ -9,10 +9,10 @@ import pytest
 
 from ledger.records.rights import is_kept_by
 from pledger.workspace.catch_up import fetch_digest
-from pledger.workspace.colleagues.exchange import add_file, file_for
+from pledger.workspace.colleagues.exchange import add_file
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.sync.family_news import fetch_family_news
-from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, give_names, grant
+from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, file_for, give_names, grant
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work
 
@@ -76,7 +76,7 @@ def test_an_issuer_hides_an_award_even_if_its_class_register_lacks_the_pupil(
     first.type("import", first.file("awards.csv", awards(1)), "--yes")
     [award] = first.entries()[-1].records
     with at_work(first) as session:
-        data = file_for(session, bytes.fromhex(second.key)).data
+        data = file_for(session, bytes.fromhex(second.key))
     with at_work(second) as session:
         assert add_file(session, data, bytes.fromhex(first.key), sharing=()).entries == 1
         before = fetch_digest(session)
