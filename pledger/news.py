@@ -44,6 +44,9 @@ NewsCode: TypeAlias = Literal[
     "receipt.refused",
     "receipt.sent_again",
     "receipt.unconfirmed",
+    "recovery.old_node",
+    "recovery.stopped",
+    "recovery.unproven",
 ]
 
 

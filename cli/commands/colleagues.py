@@ -14,6 +14,7 @@ from pledger.drafts.cells import clean
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.check_code import parse_code
+from pledger.workspace.catch_up import fetch_missing_records
 from pledger.workspace.colleagues.exchange import (
     add_by_code,
     add_colleague,
@@ -80,7 +81,9 @@ def colleagues_command(
         write_colleagues(session.store, others)
     if join:
         ask_to_be_added(session)
-    _show_colleagues(session, exchange(session))
+    taken = exchange(session)
+    fetch_missing_records(session)
+    _show_colleagues(session, taken)
 
 
 def _show_colleagues(session: Session, taken: int) -> None:

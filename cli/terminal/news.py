@@ -130,6 +130,19 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         plural="{count} entries were accepted, but the node does not show them now, so they may be in no "
         "log. They are kept here: type pledger outbox send again later",
     ),
+    "recovery.old_node": Sentence(
+        "pupils whose records may be missing on this computer: {pupils}. The node is too old to send them: "
+        "ask the agency's operator to upgrade it. Until then pledger portfolio shows a pupil's records"
+    ),
+    "recovery.stopped": Sentence(
+        "pupils whose records could not be fetched yet: {pupils} ({problem}). Type pledger outbox send again "
+        "later"
+    ),
+    "recovery.unproven": Sentence(
+        "the node refused the records of these pupils, or could not prove that your school signed them: "
+        "{names}. They are missing on this computer. Tell the agency's operator, and then try again in "
+        "pledger office"
+    ),
 }
 
 

@@ -1,4 +1,4 @@
-"""Checks the grants in a proof of an erasure by their signatures alone, without the log.
+"""Checks the grants that a node shows by their signatures alone, without the log.
 
 A registrar or the root key signs a grant, and the node has neither key. So a node can conceal that a grant
 was revoked, but cannot invent a member of staff.
@@ -6,12 +6,12 @@ was revoked, but cannot invent a member of staff.
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Iterable, Set
 
 from ledger.crypto import is_signature
 from ledger.errors import LedgerError
 from ledger.governance.authorization import EARLY_DAYS
-from ledger.governance.events import Grant, parse_governance, parse_scope, scope_commitment
+from ledger.governance.events import Card, Grant, parse_governance, parse_scope, scope_commitment
 from ledger.log.leaf import own_violations, parse_leaf
 from ledger.records.erasure import ErasureProof, StaffRight
 
@@ -20,24 +20,46 @@ def proven_rights(
     proof: ErasureProof, ledger_id: bytes, agency: str, grantors: Set[bytes]
 ) -> list[StaffRight]:
     """Return the rights in a proof that one of the keys ``grantors`` has signed. Skip all other grants."""
+    return rights_among(proof.grants, ledger_id, agency, grantors)
+
+
+def rights_among(
+    grants: Iterable[tuple[bytes, bytes]], ledger_id: bytes, agency: str, grantors: Set[bytes]
+) -> list[StaffRight]:
+    """Return the rights that ``grantors`` have signed. Each grant is a leaf, and the opening of a scope."""
     rights = list[StaffRight]()
-    for raw, opening in proof.grants:
+    for raw, opening in grants:
         try:
-            leaf, scope = parse_leaf(raw), parse_scope(opening)
-            events = [parse_governance(body) for body in leaf.entry.bodies]
+            scope = parse_scope(opening)
         except LedgerError:
-            continue
-        header = leaf.header
-        if not header.is_public or (header.ledger_id, header.agency) != (ledger_id, agency):
-            continue
-        is_signed = header.author in grantors and is_signature(*leaf.entry.signed_message)
-        if own_violations(leaf, is_signed=is_signed):
             continue
         rights += [
             StaffRight(
                 key=grant.key, scope=scope, days=range(grant.valid_from - EARLY_DAYS, grant.valid_until + 1)
             )
-            for grant in events
+            for grant in _events_in(raw, ledger_id, agency, grantors)
             if isinstance(grant, Grant) and grant.scope == scope_commitment(opening)
         ]
     return rights
+
+
+def proven_registrars(
+    leaves: Iterable[bytes], ledger_id: bytes, agency: str, roots: Set[bytes]
+) -> set[bytes]:
+    """Return the registrars' keys on the cards in ``leaves`` that one of the keys ``roots`` has signed."""
+    events = (event for raw in leaves for event in _events_in(raw, ledger_id, agency, roots))
+    return {key for card in events if isinstance(card, Card) for key in card.registrar_keys}
+
+
+def _events_in(raw: bytes, ledger_id: bytes, agency: str, signers: Set[bytes]) -> list[object]:
+    """Return the public records of a leaf; none unless one of ``signers`` has signed them for this log."""
+    try:
+        leaf = parse_leaf(raw)
+        events: list[object] = [parse_governance(body) for body in leaf.entry.bodies]
+    except LedgerError:
+        return []
+    header = leaf.header
+    if not header.is_public or (header.ledger_id, header.agency) != (ledger_id, agency):
+        return []
+    is_signed = header.author in signers and is_signature(*leaf.entry.signed_message)
+    return [] if own_violations(leaf, is_signed=is_signed) else events

@@ -54,10 +54,10 @@ def show_portfolio(
     ):
         access.count_unknown(hour)
         return None
-    return {"records": _rows(access, records)}
+    return {"records": rows_of(access, records)}
 
 
-def _rows(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:
+def rows_of(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:
     """Return both parts, the entry's id and the author of each record in the log, by the hour of receipt."""
     entry_of = access.bodies.entries_of({record.hash for record in records})
     leaves = {entry_id: access.sequencer.leaf_of(entry_id) for entry_id in set(entry_of.values())}

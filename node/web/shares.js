@@ -117,11 +117,12 @@ function whoText({role, about}) {
 function looked(slip) {
   const {looks, keys, key: own, visits} = slip.seen;
   const hourly = (hour) => t("{hour}, within the hour", {hour: hourText(hour)});
+  const copied = t("to copy the school's own records to a school computer that lacked them, such as a new one");
   const lookFacts = (access) => [
     el("h2", {}, capital(whoText(access))),
     facts([
       [t("When"), hourly(access.hour)],
-      [t("What for"), titleOf("purpose", access.purpose)],
+      [t("What for"), access.is_copy ? copied : titleOf("purpose", access.purpose)],
       [t("What"), kindsText(access.kinds)],
       [t("Answer"), titleOf("outcome", access.outcome)],
       [t("Law"), valueText("act", access.act) || t("the family's consent")],

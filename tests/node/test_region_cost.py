@@ -177,6 +177,9 @@ def ask_as_staff(meter: Meter, family: Family) -> None:
     meter.staff("read", record=first.hash)
     meter.staff("prove", record=first.hash, lang="en")
     meter.staff("portfolio", **pupil)
+    meter.staff("latest", school=unit_of(1))
+    assert meter.staff("copies", **pupil, school=unit_of(1), held=[])["records"]
+    meter.staff("origin", record=first.hash)
     meter.staff("family", **pupil)
     meter.staff("certificate", **pupil, who=bytes(32), **terms(b"2" * 16, first))
     form = {"scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}

@@ -11,7 +11,7 @@ from contextlib import suppress
 from datetime import date
 
 from cli.office.pages.setup import only_without_key
-from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, page
 from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.jobs import Work
 from cli.office.web.routes import Job, Routes
@@ -23,7 +23,10 @@ from pledger.errors import DamagedWorkspace, Undone
 from pledger.i18n import say
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import LAST_BACKUP, make_backup
+from pledger.workspace.catch_up import catch_up
+from pledger.workspace.colleagues.gaps import queue_pupils
 from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.store.missing import MISSING, NAMES_ONLY
 
 routes = Routes()
 
@@ -43,6 +46,26 @@ def save(office: Office, request: PageRequest) -> Job:
         return _page(office, lines=[say("The backup is saved: {path}", path)])
     except LedgerError as error:
         return _page(office, error=_describe(error))
+
+
+@routes.post("backup/fetch")
+def fetch_again(office: Office, request: PageRequest) -> Job:
+    """Compare all pupils' records with the node. The sender goes on after the first round."""
+    session = yield say("Fetching pupils' records")
+    queue_pupils(session, session.settled.all_pseudonyms())
+    if error := catch_up(session, "records").recovery_error:
+        raise error
+    missing = MISSING.read(session.store)
+    if missing.waiting or missing.failed:
+        return GoTo("classes")
+    if NAMES_ONLY.read(session.store):
+        return GoTo(
+            "classes",
+            Message(say("You were given only the names of some pupils. Their records were not fetched.")),
+        )
+    return GoTo(
+        "classes", Message(say("This computer now has all of the school's records that you may read."))
+    )
 
 
 @routes.post("backup/back", needs_node=False)

@@ -94,11 +94,13 @@ def gaps_of(cards: Iterable[ReportCard]) -> list[Gap]:
 
 def achievements_among(records: Iterable[Record], record_schema: RecordSchema) -> list[tuple[str, Record]]:
     """Return the achievements and exams, the newest first, each with its kind and content in a line."""
-    return [
+    lines = [
         (f"{spoken('title', record.kind)}: {line_about(record, record_schema)}", record)
-        for record in sorted(records, key=lambda record: (record.period, _day_of(record)), reverse=True)
+        for record in records
         if record.kind not in _UNTOLD and not is_term_mark(record)
     ]
+    lines.sort(key=lambda line: line[0])  # so that all computers agree about those of one day
+    return sorted(lines, key=lambda line: (line[1].period, _day_of(line[1])), reverse=True)
 
 
 def yearly_marks(records: Iterable[Record]) -> YearlyMarks:

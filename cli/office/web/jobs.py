@@ -81,6 +81,11 @@ class Worker:
         """The background job that is running now; None if there is none."""
         return next((work for work in list(self.all.values()) if work.is_running), None)
 
+    @property
+    def is_busy_aside(self) -> bool:
+        """Whether a background job without a page is running."""
+        return self._aside_end is not None and not self._aside_end.done()
+
     def begin(self, title: str, do: Callable[[Work], Answer]) -> Work:
         """Queue ``do`` to run in the worker's thread after earlier jobs; return the job, for its page.
 
@@ -99,7 +104,7 @@ class Worker:
 
         Does nothing while another background job is running.
         """
-        if self._aside_end is None or self._aside_end.done():
+        if not self.is_busy_aside:
             self._aside = Work(number=0, title="")
             self._aside_end = self._pool.submit(do, self._aside)
 

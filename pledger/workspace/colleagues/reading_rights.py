@@ -42,6 +42,12 @@ class ReadingRights:
         """Each role with each of its kinds, sorted. A renewal leaves them as they are."""
         return tuple(sorted({f"{scope.role}:{kind}" for scope in self.scopes for kind in scope.kinds}))
 
+    @property
+    def kinds(self) -> set[str]:
+        """The kinds that staff sign, and of which the colleague may read all of the school's records."""
+        signed = (name for name, kind in self.record_schema.kinds.items() if kind.writing_roles - {"system"})
+        return set(filter(self._covers_all, signed))
+
     def part_of(self, stored: OutboxEntry) -> OutboxEntry | None:
         """Return an entry without the records that the colleague may not read; None if that leaves none."""
         doubtful = [record for record in stored.records if not self._covers(record, is_author=False)]
@@ -58,7 +64,7 @@ class ReadingRights:
     def register_part(self, file: ColleagueFile) -> ColleagueFile:
         """Return a file without the slips, ways of leaving, missing marks and feed's rows that she may not
         read."""
-        file = replace(file, pupils_use=self._pupils_use())
+        file = replace(file, pupils_use=self._pupils_use(), is_names_only=not self.scopes)
         if not self._covers_all(KEY_KIND):
             file = replace(file, pupils=tuple(map(_without_slips, file.pupils)), slip_events=())
         if not self._covers_all("transfer"):

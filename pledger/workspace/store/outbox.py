@@ -137,6 +137,18 @@ class OutboxEntry:
             gone=(*self.gone, *lost),
         )
 
+    def with_records(self, records: Iterable[Record]) -> OutboxEntry:
+        """Return the entry with the content of those ``records`` that it has only as hashes."""
+        private, gone = self.submission.private, set(self.gone)
+        assert private is not None, "a public entry has no hashes without content"
+        added = {record.hash: record for record in records if record.hash in gone}
+        completed = replace(private, records=(*private.records, *added.values()))
+        return replace(
+            self,
+            submission=replace(self.submission, private=completed),
+            gone=tuple(name for name in self.gone if name not in added),
+        )
+
     def with_renamed_pupils(self, pupils: Mapping[bytes, Pupil]) -> OutboxEntry:
         """Return the entry with new lines, by pseudonym, in its pending changes to the class register."""
         changes = (

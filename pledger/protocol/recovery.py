@@ -1,0 +1,92 @@
+"""The signed requests by which a new computer gets its school's records back from the node.
+
+::
+
+    latest  {school}                    which entry did each key of my school sign last?
+    copies  {school, pseudonym, held}   return my school's records of this pupil, except those that I hold
+    origin  {record}                    prove that a member of staff has signed this record
+
+Only ``copies`` returns records. `pledger.workspace.colleagues.recovery` checks the answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Annotated, Literal
+
+from ledger import codec
+from ledger.codec import Hash, ListForm, MapForm, bounded
+from ledger.entry import RECORDS_MAX
+from pledger.protocol.messages import Procedure
+from pledger.protocol.signed_request import Asker, ask_staff
+
+HELD_MAX = 16_384
+"""Most hashes in a question for copies. Twelve school years give a pupil about a thousand records."""
+
+
+class LatestQuestion(MapForm, frozen=True):
+    """The arguments of ``latest``."""
+
+    school: str
+
+
+class LatestEntry(ListForm, frozen=True):
+    """The last entry of a key that has or had rights at the school."""
+
+    entry_id: Hash
+    is_readable: Literal[0, 1]
+    """Whether the asker may read all that this key could write at the school."""
+
+
+class Latest(MapForm, frozen=True):
+    """The answer to ``latest``."""
+
+    entries: list[LatestEntry]
+
+
+class CopiesQuestion(MapForm, frozen=True):
+    """The arguments of ``copies``."""
+
+    school: str
+    pseudonym: Hash
+    held: Annotated[frozenset[Hash], bounded(0, HELD_MAX)]
+
+
+class Copies(MapForm, frozen=True):
+    """The answer to ``copies``."""
+
+    records: list[tuple[bytes, bytes, Hash, Hash]]
+    """Owner part, shown part, id of the entry, and key of the entry's author; the oldest first."""
+    hidden: frozenset[Hash]
+    """The records that are left out because a parent has asked to erase them."""
+
+
+class RecordOrigin(MapForm, frozen=True):
+    """The answer to ``origin``. With the entry's receipt it proves all records of the entry."""
+
+    padding_seed: Hash
+    hashes: Annotated[tuple[Hash, ...], bounded(1, RECORDS_MAX)]
+    """The hashes of the entry's records, without padding."""
+    grants: tuple[tuple[bytes, bytes], ...]
+    """The author's grants at the school, each as its leaf and the opening of its scope."""
+    cards: tuple[bytes, ...]
+    """The leaves of the cards that name the registrars who signed these grants."""
+
+
+def ask_latest(school: str, asker: Asker) -> Procedure[list[LatestEntry]]:
+    """Fetch the last entry of each key that ever had rights at a school. A node of release 0.1.0 refuses."""
+    answer = yield from ask_staff("latest", {"school": school}, asker)
+    return codec.typed(Latest, answer, "latest").entries
+
+
+def ask_copies(school: str, pseudonym: bytes, held: Iterable[bytes], asker: Asker) -> Procedure[Copies]:
+    """Fetch a pupil's unchecked records, except those with the hashes ``held``. The family learns of it."""
+    arguments = {"school": school, "pseudonym": pseudonym, "held": sorted(held)}
+    return codec.typed(Copies, (yield from ask_staff("copies", arguments, asker)), "copies")
+
+
+def ask_origin(record_hash: bytes, asker: Asker) -> Procedure[RecordOrigin]:
+    """Fetch the unchecked proof that a member of staff has signed a record."""
+    return codec.typed(
+        RecordOrigin, (yield from ask_staff("origin", {"record": record_hash}, asker)), "origin"
+    )

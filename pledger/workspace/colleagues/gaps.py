@@ -1,0 +1,91 @@
+"""Finds out whether the records came along with a class register from a colleague or a backup.
+
+They did not if the colleague may read less than this key, or if the node knows a later entry than any here.
+Finding that out reads no record, and is done once for each giver. So an ordinary colleague never reads at the
+node, and an idle office asks nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from ledger.errors import Malformed, VerificationError
+from ledger.records.rights import is_kept_by
+from pledger.protocol.messages import ProblemAnswer, Unreachable
+from pledger.protocol.recovery import ask_latest
+from pledger.workspace.colleagues.reading_rights import reading_rights
+from pledger.workspace.store.missing import BACKUP, MISSING, NAMES_ONLY
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
+from pledger.workspace.sync.session import Session
+
+
+def note_register_from(session: Session, giver: bytes, pseudonyms: Iterable[bytes]) -> None:
+    """Note that some pupils came from a colleague's key or from a `BACKUP`, for `find_gaps`."""
+    if pupils := _fetchable(session, pseudonyms):
+        missing = MISSING.read(session.store)
+        MISSING.write(
+            session.store,
+            replace(missing, unchecked=missing.unchecked | pupils, givers=missing.givers | {giver}),
+        )
+
+
+def queue_pupils(session: Session, pseudonyms: Iterable[bytes]) -> None:
+    """Have the records of some pupils fetched, also of those for whom that has failed before."""
+    missing, pupils = MISSING.read(session.store), _fetchable(session, pseudonyms)
+    MISSING.write(
+        session.store, replace(missing, queued=missing.queued | pupils, failed=missing.failed - pupils)
+    )
+
+
+def find_gaps(session: Session) -> None:
+    """Queue the unchecked pupils if records are missing, and otherwise forget them.
+
+    Without rights nothing changes. Raises as `Session.ask` does.
+    """
+    missing = MISSING.read(session.store)
+    if not missing.unchecked or not (keys := session.colleagues()):
+        return
+    wanted = reading_rights(session, keys, session.signer.public_key).kinds
+    given = {kind for giver in missing.givers for kind in reading_rights(session, keys, giver).kinds}
+    is_backup = BACKUP in missing.givers
+    has_gaps = not (is_backup or wanted <= given) or _lacks_latest(session, of_all_keys=is_backup)
+    queued = missing.waiting if has_gaps else missing.queued
+    MISSING.write(session.store, replace(missing, unchecked=frozenset(), givers=frozenset(), queued=queued))
+
+
+def find_gaps_if_online(session: Session) -> None:
+    """Run `find_gaps`. After a failure the pupils stay unchecked, and `catch_up` reports the error."""
+    with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
+        find_gaps(session)
+
+
+def is_unknown_action(answer: ProblemAnswer) -> bool:
+    """Return whether a node does not know an action. Release 0.1.0 has no code of its own for that."""
+    return answer.problem.code == "node.malformed"
+
+
+def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
+    """Return whether the last entry of one of the school's keys is not here.
+
+    A colleague leaves out the entries that this key may not read, so these count only ``of_all_keys``.
+    """
+    try:
+        latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)
+    except ProblemAnswer as answer:
+        if is_unknown_action(answer):
+            return False
+        raise
+    return any(
+        not (session.outbox.has(entry.entry_id) or session.shared.has(entry.entry_id))
+        for entry in latest
+        if entry.is_readable or of_all_keys
+    )
+
+
+def _fetchable(session: Session, pseudonyms: Iterable[bytes]) -> frozenset[bytes]:
+    settings = session.workspace.settings
+    own = (name for name in pseudonyms if settings.is_issuer or is_kept_by(name, settings.unit))
+    return frozenset(own) - NAMES_ONLY.read(session.store)
