@@ -7,7 +7,7 @@ On Windows:
 - Folders cannot be synced. The file system decides whether a new name survives a power cut.
 - Files have no mode. The folder decides who may read a file: in a user's own profile, only this user.
 
-``make types-windows`` checks the types as on Windows, and ``make test-windows`` runs the wheel under Wine.
+``make types-windows`` checks the types as on Windows, and ``make test-windows`` runs the program under Wine.
 """
 
 from __future__ import annotations

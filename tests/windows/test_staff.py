@@ -1,4 +1,4 @@
-"""A clerk works on Windows, with the installed wheel, at a node on Linux. ``make test-windows`` runs this."""
+"""A clerk works in the installed program on Windows, at a node on Linux. ``make test-windows`` runs this."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_a_workbook_and_a_piped_list_are_imported_once(windows: Windows) -> None
 
 
 def test_the_office_imports_signs_saves_and_checks(windows: Windows, dossier: Path) -> None:
-    """The desktop icon starts it, so it and its child processes run in ``pythonw.exe``."""
+    """The Start menu starts it, so it and its child processes run in ``pythonw.exe``."""
     address_file = windows.profile / ".pledger" / access.FILE
     with windows.start("pledger-office", "--no-browser") as process:
         wait_for(lambda: address_file.exists() or process.poll() is not None, "the office")

@@ -45,19 +45,16 @@ with open(sys.argv[-1]):
 
 
 def test_a_child_that_reads_for_too_long_is_ended(windows: Windows) -> None:
-    """In a virtual environment ``python.exe`` only starts the real Python, which must end with it."""
     script = """
 import sys
 from pledger.errors import ListMalformed
 from pledger.imports import reader
 
-sys.path.insert(0, "stuck")
+reader.python_child = lambda *_: ([sys.executable, "-c", "import time; time.sleep(3600)"], None)
 reader.TIME_S_MAX = 5
 try:
     reader.read_sheets(b"name;value", "list.csv")
 except ListMalformed as error:
     print(error.problems[0].text)
 """
-    (windows.profile / "stuck").mkdir()
-    (windows.profile / "stuck/sitecustomize.py").write_text("import time; time.sleep(3600)")
     assert "not read within 5 seconds" in windows.run("python", "-c", script)[0]

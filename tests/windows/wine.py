@@ -1,4 +1,4 @@
-"""A Windows computer under Wine, with the wheel in a virtual environment of a real Windows Python.
+"""A Windows computer under Wine, with pledger from the installer that ``make installer`` builds.
 
 The user's name, and so every path, has Cyrillic letters and a space. The computer's code page is Western, and
 has none of these letters.
@@ -14,7 +14,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path, PureWindowsPath
@@ -24,12 +23,14 @@ import pytest
 
 from tests.support.agencies import DEADLINE_S
 from tests.support.distribution import INSTALLATION_S, build, run
+from tools.installer.program import build_installer
 
-PYTHON = "3.12"
 USER = "Анна Петрова"
 PROFILE = PureWindowsPath("C:/users", USER)
+INSTALLED = "AppData/Local/Programs/pledger"
+"""Where the installer puts the program, within the profile."""
 PASSPHRASE = "четыре слова для ключа"
-PROGRAMS = ("wine", "wineserver", "x86_64-w64-mingw32-ld", "micromamba")
+PROGRAMS = ("wine", "wineserver", "x86_64-w64-mingw32-ld", "makensis", "micromamba")
 WESTERN, RUSSIAN = "en_US.UTF-8", "ru_RU.UTF-8"
 """Wine takes code page and language from the name of the locale."""
 SWITCHED_OFF = (
@@ -38,22 +39,14 @@ SWITCHED_OFF = (
     "mscoree",  # offers a download
     "mshtml",  # offers a download
     "winemenubuilder.exe",  # writes menus for Linux
+    "winebrowser.exe",  # opens a browser on Linux
     "mountmgr.sys",  # doubles the time of each `stat`
 )
-FROM_MICROSOFT = "ucrtbase=n,b"
-"""Python brings Microsoft's C library along. Wine's own gives no error number for a locked file."""
+FROM_MICROSOFT = "ucrtbase=n,b;vcruntime140,vcruntime140_1,msvcp140=n"
+"""The installer brings Microsoft's C library along; Wine's own gives no error number for a locked file. A new
+Windows lacks the other three, so Wine must not supply them."""
 ON_ONE_CORE = ("taskset", "--cpu-list", str(max(os.sched_getaffinity(0))))
 """Each access to a file is a message to Wine's server, which answers sooner on the same core."""
-LAUNCHERS = """
-import sysconfig
-from importlib.metadata import distribution
-from distlib.scripts import ScriptMaker
-
-maker = ScriptMaker(None, sysconfig.get_path("scripts"))
-for script in distribution("portfolio-ledger").entry_points:
-    maker.make(f"{script.name} = {script.value}", {"gui": script.group == "gui_scripts"})
-"""
-"""Makes ``pledger.exe`` and ``pledger-office.exe`` with pip's library. pip itself is too slow under Wine."""
 
 
 class Windows:
@@ -61,6 +54,7 @@ class Windows:
 
     def __init__(self, folder: Path) -> None:
         self.profile = folder / "wine/drive_c/users" / USER
+        self.installer = folder / "setup.exe"
         self._environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(folder),
@@ -68,20 +62,28 @@ class Windows:
             "LOCPATH": str(folder / "locales"),
             "LC_ALL": WESTERN,
             "WINEPREFIX": str(folder / "wine"),
-            "WINEPATH": f"{PROFILE / 'venv/Scripts'};{PureWindowsPath('Z:', folder, 'python/Library/bin')}",
+            "WINEPATH": f"{PROFILE / INSTALLED};{PROFILE / INSTALLED / 'program'}",
             "WINEDEBUG": "-all",
             "WINEDLLOVERRIDES": f"{','.join(SWITCHED_OFF)}=d;{FROM_MICROSOFT}",
             "PLEDGER_PASSPHRASE": PASSPHRASE,
         }
 
-    def control(self, *command: str) -> int:
+    def control(self, *command: str, locale: str = WESTERN) -> int:
         """Run a program of Wine, and return its exit code. It gets no pipe: its servers would keep it
         open."""
         nothing = subprocess.DEVNULL
         streams = {"stdin": nothing, "stdout": nothing, "stderr": nothing}
+        environment = {**self._environment, "LC_ALL": locale}
         return subprocess.run(
-            [*ON_ONE_CORE, *command], env=self._environment, timeout=INSTALLATION_S, **streams
+            [*ON_ONE_CORE, *command], env=environment, timeout=INSTALLATION_S, **streams
         ).returncode
+
+    def install(self) -> int:
+        """Run the installer without its windows, and return its exit code.
+
+        Unlike Windows, Wine writes a shortcut's path only in the code page, which must have the user's name.
+        """
+        return self.control("wine", str(self.installer), "/S", locale=RUSSIAN)
 
     @contextlib.contextmanager
     def start(
@@ -116,7 +118,7 @@ def windows_in(folder: Path) -> Iterator[Windows]:
     """Yield a new computer with pledger. Afterwards end all its processes, and delete its gigabyte of
     files."""
     if not all(map(shutil.which, PROGRAMS)):
-        pytest.skip("needs micromamba, and Wine (Debian: apt install wine wine64 binutils-mingw-w64-x86-64)")
+        pytest.skip("needs micromamba, and from Debian: nsis wine wine64 binutils-mingw-w64-x86-64")
     windows = Windows(folder)
     (folder / "wine").mkdir()
     (folder / "locales").mkdir()
@@ -129,12 +131,10 @@ def windows_in(folder: Path) -> Iterator[Windows]:
     assert windows.control("wineserver", f"--persistent={DEADLINE_S}") == 0
     try:
         with ThreadPoolExecutor() as pool:
-            downloaded = pool.submit(_download_pledger, folder)
+            installer = pool.submit(lambda: build_installer(build(folder)))
             _install_windows(windows, folder)
-            packages = downloaded.result()
-        windows.run(folder / "python/python.exe", "-m", "venv", "--without-pip", "venv")
-        packages.replace(windows.profile / "venv/Lib/site-packages")
-        windows.run("python", "-c", LAUNCHERS)
+            installer.result().rename(windows.installer)
+        assert windows.install() == 0
         yield windows
     finally:
         windows.control("wineserver", "--kill")
@@ -143,21 +143,10 @@ def windows_in(folder: Path) -> Iterator[Windows]:
 
 
 def _install_windows(windows: Windows, folder: Path) -> None:
-    """Install Windows 10, and Python in ``folder/python``."""
+    """Install Windows 10."""
     assert windows.control("wine", "wineboot", "--init") == 0
     assert windows.control("wine", "winecfg", "-v", "win10") == 0
     # Wine 8 lacks this library, from which ``cryptography`` takes random bytes.
     (folder / "random.def").write_text("EXPORTS\nProcessPrng = advapi32.SystemFunction036\n")
     library = "wine/drive_c/windows/system32/bcryptprimitives.dll"
     run("x86_64-w64-mingw32-ld", "--shared", "--entry=0", "random.def", "-o", library, cwd=folder)
-    create = ("micromamba", "create", "--quiet", "--yes", "--platform", "win-64", "--channel", "conda-forge")
-    run(*create, "--prefix", folder / "python", f"python={PYTHON}", cwd=folder)
-
-
-def _download_pledger(folder: Path) -> Path:
-    """Return a folder with the wheel's files, and with its libraries for Windows."""
-    install = (sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", "packages")
-    for_windows = ("--platform", "win_amd64", "--python-version", PYTHON, "--only-binary", ":all:")
-    # pip on Linux leaves out what a library needs only on Windows: colorama.
-    run(*install, *for_windows, build(folder), "colorama", "distlib", cwd=folder)
-    return folder / "packages"
