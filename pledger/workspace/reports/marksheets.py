@@ -23,7 +23,7 @@ from pledger.workspace.sync.session import Session
 
 MARKS, PASS_FAIL = "subject_result", "pass_fail"
 """The kind of record, and the only scale whose marks are translated."""
-_LETTERS = [letter + sign for letter in ascii_uppercase for sign in ("+", "", "-")]
+_LETTERS = [letter + sign for letter in ascii_uppercase for sign in ("*", "+", "", "-")]
 _NUMBER_MAX = 100
 """The marks that are tried on a scale which the record schema defines by a pattern."""
 
@@ -126,6 +126,13 @@ def _allowed_marks(view: WorkspaceView, scale: str) -> Sequence[str] | range:
         return listed
     if scale == OWN_SCALE:
         raise Usage("the school has no own marks yet: add them in the settings (pledger subjects)")
-    pattern = rule_of_marks(kind, scale)["pattern"]
-    numbers = [number for number in range(_NUMBER_MAX + 1) if re.search(pattern, str(number))]
-    return range(numbers[0], numbers[-1] + 1) if numbers else [*filter(re.compile(pattern).search, _LETTERS)]
+    return marks_in_pattern(rule_of_marks(kind, scale)["pattern"])
+
+
+def marks_in_pattern(pattern: str) -> Sequence[str] | range:
+    """Return the numbers and letters that a scale's pattern allows; a range if it allows fractions."""
+    allows = re.compile(pattern).search
+    numbers = [number for number in range(_NUMBER_MAX + 1) if allows(str(number))]
+    if any(allows(f"{number}.5") for number in numbers):
+        return range(numbers[0], numbers[-1] + 1)
+    return [*map(str, reversed(numbers)), *filter(allows, _LETTERS)]

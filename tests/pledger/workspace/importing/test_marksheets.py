@@ -13,8 +13,10 @@ from openpyxl.styles import Font
 from openpyxl.worksheet.worksheet import Worksheet
 
 from cli.terminal.options import now
-from ledger.schema.record_types import school_year
+from ledger.schema.record_types import default_schema_json, parse_record_schema, school_year
+from pledger.workspace.reports.marksheets import marks_in_pattern
 from pledger.workspace.store.download_notes import read_downloads
+from pledger.workspace.store.subjects import rule_of_marks
 from tests.support.clerks import Clerk, colleague_of, live_records
 from tests.support.family_slips import slips_of
 from tests.support.marksheets import filled_in
@@ -174,6 +176,12 @@ def test_the_column_allows_the_marks_of_its_scale(clerk: Clerk) -> None:
     assert allowed("pass_fail") == ["незачёт", "зачёт"]
     sign(clerk, filled_in(empty(clerk, scale="pass_fail"), {ALENA: "Зачёт", TIHON: "not passed"}))
     assert clerk.marks("value") == [("7a-01", "pass"), ("7a-02", "fail")]
+
+
+@pytest.mark.parametrize(("scale", "marks"), [("gcse", "9 8 7 6 5 4 3 2 1 U"), ("a_level", "A* A B C D E U")])
+def test_the_column_allows_each_english_grade_and_nothing_else(scale: str, marks: str) -> None:
+    kind = parse_record_schema(default_schema_json("england")).kinds["subject_result"]
+    assert marks_in_pattern(rule_of_marks(kind, scale)["pattern"]) == marks.split()
 
 
 @pytest.mark.slow
