@@ -402,6 +402,10 @@ class Change:
         """Return the change with the hash of an earlier record, which states the same fact."""
         return replace(self, after=replace(self.after, record=record)) if self.after and record else self
 
+    def without_second_number(self) -> Change:
+        """Return the change with a pupil who never had a second number."""
+        return replace(self, pupil=replace(self.pupil, second_number="", number_version=0))
+
     def inverse(self) -> Change:
         """Return the change that undoes this change."""
         return replace(self, before=self.after, after=self.before)

@@ -400,7 +400,15 @@ class Outbox:
         return matches[0]
 
     def _store(self, database: Database, stored: OutboxEntry) -> None:
-        """Insert or replace the row of an entry, with its tags."""
+        """Insert or replace the row of an entry, with its tags.
+
+        Once an entry is accepted, only the class register keeps second numbers. Deleting a number there then
+        leaves no copy.
+        """
+        if stored.state == "accepted":
+            stored = replace(
+                stored, changes=tuple(change.without_second_number() for change in stored.changes)
+            )
         name = stored.entry_id.hex()
         sealed = self._sealed.seal("entries", format_stored(stored))
         row = {

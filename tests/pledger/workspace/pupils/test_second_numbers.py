@@ -43,6 +43,10 @@ def numbers(clerk: Clerk) -> dict[str, str]:
     return {name: line.second_number for name, line in clerk.register().pupils.items() if line.second_number}
 
 
+def numbers_in_entries(clerk: Clerk) -> set[str]:
+    return {change.pupil.second_number for entry in clerk.entries() for change in entry.changes} - {""}
+
+
 def set_number(clerk: Clerk, number: str) -> None:
     with at_work(clerk) as session:
         session.store_names(session.known_pupil("7a-01").with_second_number(number))
@@ -117,3 +121,12 @@ def test_the_number_goes_with_the_enrolment(clerk: Clerk) -> None:
     take_list(clerk, f"{OMAR};004102;A2")
     clerk.type("withdraw", clerk.entries()[-1].entry_id.hex(), "--reason", "entered_in_error", "--yes")
     assert [line.numbers for line in clerk.register().withdrawn] == [("A2",)]
+    assert not numbers_in_entries(clerk)
+
+
+def test_a_number_that_was_removed_leaves_no_copy(clerk: Clerk) -> None:
+    take_list(clerk, f"{OMAR};004102;A2")
+    assert numbers(clerk) == {"A2": "004102"}
+    with at_work(clerk) as session:
+        session.store_names(session.known_pupil("A2").with_second_number(""))
+    assert not numbers(clerk) and not numbers_in_entries(clerk)
