@@ -316,7 +316,10 @@ class _Dialog:
                 yield ("enrol", child.row.address), answer or NOTHING
         for rows in preview.reading.unsure:
             if rows.pupils and not rows.is_later:
-                choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
+                choices = {
+                    pupil.local_id: f"{pupil.name}, {pupil.class_name}, {pupil.numbers}"
+                    for pupil in rows.pupils
+                }
                 choices[NOTHING] = say("none of them")
                 yield rows.key, output.ask_choice(_pupil_question(rows), choices, is_open=True)
 

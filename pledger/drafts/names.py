@@ -212,6 +212,12 @@ class KnownPupil:
     has_left: bool = False
     level: str = ""
     """The year of study in the newest class."""
+    second_number: str = ""
+
+    @property
+    def numbers(self) -> str:
+        """The pupil's numbers, as a question about namesakes shows them."""
+        return f"{self.local_id} · {self.second_number}" if self.second_number else self.local_id
 
     @property
     def class_name(self) -> str:

@@ -12,13 +12,16 @@ const look = async () => {
   const text = answer && (await answer.text());
   const page = new DOMParser().parseFromString(text || "", "text/html");
   const next = page.querySelector("[data-running]");
-  if (answer && !next) location.reload();
-  else {
+  if (answer && !next) {
+    history.scrollRestoration = "manual";  // the result may open further down, where it has the focus
+    location.reload();
+  } else {
     if (next) line.replaceChildren(...next.childNodes);
     setTimeout(look, 500);
   }
 };
 if (line) setTimeout(look, 500);
+else addEventListener("load", () => setTimeout(() => { history.scrollRestoration = "auto"; }));  // for Back
 for (const button of document.querySelectorAll("[data-print]")) {
   button.hidden = false;
   button.addEventListener("click", () => print());

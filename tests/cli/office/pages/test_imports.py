@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from pathlib import Path
 
@@ -41,6 +42,38 @@ def test_the_form_starts_empty_and_sign_stands_below_the_preview_without_the_foc
     assert [name for name, value in office.page.forms[-3].fields if value] == ["number", "list"]
     text = fill_in(office, MARKS)
     assert text.index("To be signed") < text.index("Sign 1 mark") and "autofocus" not in office.html
+
+
+def filled_fields(office: OfficeClient) -> dict[str, str]:
+    """Choose a file, and return the fields of the import's form that are not empty."""
+    office.press("Next", files={"file": ("marks.csv", "Ученик;Алгебра\nСказкина Алёна;5\n".encode())})
+    return {name: value for name, value in office.page.forms[-3].fields[2:] if value}
+
+
+def test_the_form_has_what_was_pressed_on_the_class_s_page_and_never_today_s_term(
+    computer: Computer, office: OfficeClient
+) -> None:
+    read(office, "Выдумкина Варвара;5\n")
+    office.press("Sign 1 mark")
+    office.get("classes")
+    office.follow("7а")
+    office.follow("Import a list")
+    assert filled_fields(office) == {"class": "7а"}
+
+    office.get("classes")
+    office.follow("quarter 3")
+    office.follow("7а")
+    office.follow("Import a list")
+    assert filled_fields(office) == {"class": "7а", "school_year": "2026/2027", "term": "q3"}
+    fill_in(office, {"kind": "subject_result", "scale": "ru5"})
+    office.press("Sign 1 mark")
+    assert ("7a-01", "q3", "5") in computer.marks("term", "value")
+
+
+def test_the_page_opens_at_the_preview_when_the_user_asks_for_it(office: OfficeClient) -> None:
+    read(office, "Выдумкина Варвара;5\n")
+    office.press(UPDATE)
+    assert re.findall(r'id="(\w+)"[^>]* autofocus', office.html) == ["preview"]
 
 
 def test_sign_only_shows_a_form_that_was_changed_since_the_preview(
