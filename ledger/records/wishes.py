@@ -25,7 +25,7 @@ def disputes(portfolio: Portfolio) -> Iterator[tuple[Record, Record]]:
     """
     for objection in portfolio.live.values():
         if objection.kind == "objection":
-            record = _current_version(portfolio, bytes.fromhex(objection.fields["target"]))
+            record = current_version(portfolio, bytes.fromhex(objection.fields["target"]))
             right = objection.fields.get("right")
             if record is not None and (right is None or record.fields.get("value") != right):
                 yield record, objection
@@ -44,7 +44,7 @@ def answered_on(records: Iterable[Record], asked: Mapping[bytes, str]) -> dict[b
     return {name: day for name, day in sorted(replies) if name in asked and day >= asked[name]}
 
 
-def _current_version(portfolio: Portfolio, name: bytes) -> Record | None:
+def current_version(portfolio: Portfolio, name: bytes) -> Record | None:
     """Return the live version of the record with this hash, or None if the record was withdrawn."""
     while name not in portfolio.live:
         old, after = portfolio.ended.get(name, (None, None))

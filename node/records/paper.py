@@ -47,6 +47,7 @@ from node.record_store.datakeys import Random
 from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.records.links import Links
+from node.records.proposals import Proposals
 from node.records.read import RecordAccess
 from pledger.protocol.environment import HOUR_MS
 
@@ -159,6 +160,7 @@ class PaperRequests:
             if not is_resent:
                 self.access.losses.note_asked(record)
             journal.expire_unconfirmed(first.id)
+        Proposals(access=self.access, day=hour // _HOURS_A_DAY).update_pupil(pseudonym, held.all_keys())
         if record.kind == KEY_KIND:
             held = portfolio_records(self.access.portfolio(pseudonym))
             journal.forget_visits(pseudonym, [slip_of(key) for key, _ in held.ended_keys()])

@@ -21,6 +21,7 @@ from ledger.sentence import Sentence, pack
 from node.contents.admission import DECLINING_ALIAS, opened_scopes
 from node.records.disputes import Dispute, Disputes
 from node.records.news_cursor import NewsCursors
+from node.records.proposals import Proposals
 from node.records.read import RecordAccess, may_read_own
 from pledger.protocol.signed_request import (
     NewsQuestion,
@@ -93,6 +94,7 @@ class StaffQuestions:
             "disputed": sorted([record.hash, objection.hash] for _, (record, objection) in disputes),
             "hidden": access.hidden(author, marks, day_of(day)),
             "declined": [declining, access.declined(author, declining)],
+            "proposals": Proposals(access=access, day=day).facts_for_digest(author, own_marks),
         }
         # Keyed, because the offsets in the erasure journal would show how much other schools erase.
         return {"digest": access.data_keys.identity_tag(author.key, codec.encode(facts)), "keys": keys}

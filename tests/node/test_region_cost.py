@@ -25,6 +25,7 @@ from ledger.persistent import LayeredMap
 from ledger.records.slip import share_mark
 from node.api import operations
 from node.record_store.access_log import AccessJournal
+from node.record_store.datakeys import KEYS_PER_ROW
 from node.records.actions import ACTIONS
 from node.records.retention import Retention
 from node.store.sqlite import SqliteDatabase
@@ -36,7 +37,8 @@ from pledger.protocol.restore import Resend, SlipList, StaffRequest
 from pledger.protocol.signed_request import NewsCursor, OfStaff, ask_news, sign_as
 from tests.support.agencies import found_agencies, mark
 from tests.support.links import OF_FAMILY, LinkReader, terms
-from tests.support.memory_ledger import HOUR, seed
+from tests.support.memory_ledger import HOUR, record, seed
+from tests.support.proposals import CHESS, proposal_terms, propose
 from tests.support.region import CLERK, DEPUTY, Family, Region, answered, unit_of
 from tests.support.school import MARKS, SHARED, Staff
 from tests.support.staff_requests import HOUR_MS
@@ -97,6 +99,8 @@ def cost_of(region: Region, work: Callable[[], object]) -> Counter[str]:
         steps[running[0]] += 1
 
     stores: Any = region.node.stores
+    if len(stores.data_keys._spare) < KEYS_PER_ROW // 2:  # or chance decides which request draws a new row
+        stores.data_keys._spare += stores.data_keys._make_rows(1)
     connections = stores.database._connection, stores.keys_database._connection
     for connection in connections:
         connection.set_trace_callback(note_statement)
@@ -193,6 +197,25 @@ def ask_as_staff(meter: Meter, family: Family) -> None:
     meter.staff("confirm: a wrong pupil", DEPUTY, request=request)
     meter.staff("erasures", pseudonyms=family.pseudonym)
     meter.staff("erased", pseudonyms=family.pseudonym)
+
+
+def exchange_proposals(meter: Meter, family: Family) -> None:
+    region, school = meter.region, {"school": unit_of(1)}
+    for number in range(2, region.schools + 1):  # proposals that wait elsewhere
+        [other] = region.enrol(number)
+        propose(region.open_slip(other))
+    parent = region.open_slip(family)
+    award = record("contest_award", pseudonym=family.name, **school, **CHESS)
+    region.take(region.entry(1, award))
+    meter.staff("desk", is_open=1, **school)
+    sent = meter.family("propose", family, **proposal_terms(parent.see()["proposing"]["desk"], parent.slip))
+    meter.family("see: with a proposal", family)
+    meter.staff("digest: with a proposal", schools=[])
+    meter.staff("proposals", **school)
+    meter.staff("proposal", **sent)
+    meter.staff("answer", **sent, reason="", record=award.hash)
+    meter.family("take_back", family, **sent)
+    meter.staff("mute", is_muted=1, pseudonym=family.pseudonym, slip=parent.slip)
 
 
 def ask_for_news(meter: Meter, own: list[Family], others: list[Family]) -> None:
@@ -300,6 +323,7 @@ def costs_in(folder: Path, years: list[int], before: Callable[[Region], object])
             ask_as_family(meter, own[0])
             ask_as_staff(meter, own[1])
             submit(meter, own[2])
+            exchange_proposals(meter, own[2])
             ask_for_news(meter, own, others)
             routes = ask_as_stranger(meter)
             catch_up_after_a_loss(meter, own[0], others)
