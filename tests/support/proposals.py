@@ -7,6 +7,7 @@ from typing import Any
 
 from ledger.records.slip import SEALED_BYTES
 from pledger.protocol.proposal import Content, seal_content
+from tests.support.family_slips import HeldSlip
 from tests.support.school import Parent
 
 CHESS: Mapping[Any, str] = {"title": "County Chess Championship", "result": "2nd place", "date": "2026-09-02"}
@@ -24,6 +25,13 @@ def proposal_terms(desk: bytes, slip: str, **changes: Any) -> dict[str, Any]:
     """Return the arguments of ``propose``. ``changes`` replace parts of the content."""
     content = {"slip": slip, "kind": "contest_award", "fields": dict(CHESS), "photo": jpeg()} | changes
     return {"desk": desk, "note": NOTE, "sealed": seal_content(Content(**content), desk)}
+
+
+def propose_with(held: HeldSlip, **changes: Any) -> bytes:
+    """Send a proposal to a served node, and return its id."""
+    seen = held.ask("see")
+    terms = proposal_terms(seen["proposing"]["desk"], changes.pop("slip", seen["key"]["slip"]), **changes)
+    return bytes(held.ask("propose", terms)["proposal"])
 
 
 def propose(parent: Parent, **changes: Any) -> bytes:

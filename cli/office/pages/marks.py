@@ -11,6 +11,7 @@ from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, c
 from cli.office.pages.signing import ProposalTexts, Row, doubt_text, propose, refusal_text, refuse
 from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
+from cli.office.parts.scans import remember_scan
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.render import mark_text, term_name
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
@@ -243,6 +244,7 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
     pupils = in_order(
         pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked
     )
+    remember_scan(office, request)
     if not (typed and pupils) or request.text("change"):
         return _achievement_page(office, request, ticked, ())
     values = {f"{FIELD}{name}": text for name, text in typed.items()}

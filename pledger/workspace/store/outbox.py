@@ -52,6 +52,7 @@ from pledger.workspace.store.download_notes import flag_downloads
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.index import RecordIndex, summarize
+from pledger.workspace.store.scans import Scans, delete_unnamed_scans
 from pledger.workspace.store.tags import Tags, tag_number
 
 PREFIX_MIN = 6
@@ -203,6 +204,7 @@ class Outbox:
         self._box = box
         self.tags = Tags(store.key_for("search_tags"), record_schema)
         self.index = RecordIndex(store, self.tags)
+        self.scans = Scans(store, self.tags)
 
     def put(self, *entries: OutboxEntry) -> None:
         """Store new entries behind all others; raise `Conflict` for an entry that exists already.
@@ -307,6 +309,7 @@ class Outbox:
             database.execute(
                 f"DELETE FROM entries WHERE box = ? AND id = ? AND {_UNACCEPTED}", [self._box, name]
             )
+            delete_unnamed_scans(database)
         self._cache.pop(name, None)
 
     def ids(self) -> list[bytes]:
@@ -429,6 +432,8 @@ class Outbox:
         assert key is not None
         if records_before != len(stored.records):  # a new entry, or an erasure
             self._store_index_rows(database, key, stored)
+            if records_before is not None:
+                delete_unnamed_scans(database)
         facts = [(key, fact) for fact in stored.taken_back]
         database.conn.executemany("INSERT OR IGNORE INTO withdrawn_facts (entry, tag) VALUES (?, ?)", facts)
         self._cache[name] = (

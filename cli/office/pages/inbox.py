@@ -1,0 +1,230 @@
+"""Shows the proposals that families have sent, and lets the clerk record or decline each."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from cli.office.pages.pupils import achievement_kinds
+from cli.office.pages.signing import ProposalTexts, propose_draft, result_message
+from cli.office.parts.fields import FIELD, fields_of, filled, line_about, other_faults, typed_in
+from cli.office.web.answers import Answer, Download, GoTo, Message, Page, PageRequest, page, path_of
+from cli.office.web.render import day
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.records.requests import slip_number
+from pledger.drafts.rows import SCHOOL_FIELDS
+from pledger.errors import ListRefused, Usage
+from pledger.i18n import say
+from pledger.protocol.proposal import KINDS, REASONS
+from pledger.spoken import spoken
+from pledger.workspace.families.proposals import (
+    Inbox,
+    ReceivedProposal,
+    decline,
+    draft_proposal,
+    fetch_inbox,
+    set_muted,
+    sign_proposal,
+    tell_recorded,
+)
+from pledger.workspace.recording.submit import SubmitResult
+from pledger.workspace.store import scans
+from pledger.workspace.sync.desk import DESK, fetch_desk, set_desk
+from pledger.workspace.sync.session import Session
+
+routes = Routes()
+PAGE = "inbox"
+
+
+@routes.get(PAGE)
+def show_inbox(office: Office, request: PageRequest) -> Job:
+    """Fetch the proposals that wait, and list them."""
+    session = yield say("Asking the server")
+    inbox = fetch_inbox(session)
+    muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
+    return page(
+        "inbox.html",
+        path=f"{PAGE}/{office.keep(inbox)}",
+        proposals=inbox.proposals,
+        desk=DESK.read(session.store),
+        muted=muted,
+        line=partial(line_about, record_schema=session.record_schema),
+        typed_day=_typed_day,
+        message=request.message,
+    )
+
+
+def _typed_day(text: str) -> str:
+    """Return a day that a family has typed in the usual form, or as it is if it is no day."""
+    try:
+        return day(datetime.date.fromisoformat(text))
+    except ValueError:
+        return text
+
+
+def _proposal_in(office: Office, request: PageRequest) -> ReceivedProposal | Answer:
+    """Find the proposal that the path names, as the inbox has shown it. The node is not asked again."""
+    inbox = office.kept(request.text("inbox"), Inbox) or Inbox()
+    by_place = {str(place): received for place, received in enumerate(inbox.proposals)}
+    return by_place.get(request.text("place")) or page("too_old.html", status=409)
+
+
+def _path_in(request: PageRequest) -> str:
+    return f"{PAGE}/{request.text('inbox')}/{request.text('place')}"
+
+
+@routes.get(PAGE + "/{inbox}/{place}/photo", _proposal_in)
+def show_photo(office: Office, request: PageRequest, received: ReceivedProposal) -> Answer:
+    """Serve the photo of a proposal."""
+    return Download(name="photo.jpg", data=received.photo, content_type="image/jpeg")
+
+
+@routes.form(PAGE + "/{inbox}/{place}", _proposal_in)
+def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
+    """Show a proposal in the form for an achievement. After the clerk's tick, check the record."""
+    kind, typed, path = request.text("kind"), typed_in(request), _path_in(request)
+    if kind not in _offered_kinds(office) or received.pupil is None:
+        return _review_page(office, request, received, received.kind, received.typed)
+    form = partial(_review_page, office, request, received, kind, typed)
+    if request.text("change") or not request.text("seen"):
+        return form(is_unseen=not request.text("change"))
+    session = yield say("Asking the server")
+    title = spoken("title", kind)
+    try:
+        draft = draft_proposal(session, received, kind, typed, title)
+    except ListRefused as error:
+        return form(error)
+    shown = ProposalTexts(
+        title=title,
+        back=PAGE,
+        about=f"{office.name_of(received.pupil)}, {received.pupil.class_name}",
+        form=path,
+        typed={**{FIELD + name: text for name, text in typed.items()}, "kind": kind, "seen": "1"},
+        photo=f"{path}/photo",
+        sign_with=partial(_sign, received),
+    )
+    return propose_draft(office, session, shown, draft)
+
+
+def _offered_kinds(office: Office) -> list[str]:
+    return [kind for kind in achievement_kinds(office.view()) if kind in KINDS]
+
+
+def _review_page(
+    office: Office,
+    request: PageRequest,
+    received: ReceivedProposal,
+    kind: str,
+    typed: Mapping[str, str],
+    error: ListRefused | None = None,
+    *,
+    is_unseen: bool = False,
+) -> Page:
+    view, fields, alike = office.view(), [], []
+    if kind:
+        earlier, without = view.recent(kind), (*SCHOOL_FIELDS, scans.FIELD)
+        fields = fields_of(view.record_schema.kinds[kind], earlier, office.today, view.lists, without)
+        alike = [
+            pupil
+            for record in earlier
+            if all(record.fields.get(name, "") == typed.get(name, "") for name in ("title", "result", "date"))
+            and record.pseudonym != received.sent.pseudonym
+            and (pupil := view.register.with_pupil(record.pseudonym))
+        ]
+    return page(
+        "proposal.html",
+        path=_path_in(request),
+        received=received,
+        own=received.pupil and path_of(received.pupil),
+        slip=slip_number(received.sent.slip),
+        kind=kind,
+        kinds=_offered_kinds(office),
+        fields=filled(fields, typed, error),
+        faults=other_faults(fields, error) if error else (),
+        is_seen=bool(request.text("seen")),
+        is_unseen=is_unseen,
+        alike=alike,
+        line=partial(line_about, record_schema=view.record_schema),
+        reasons=REASONS,
+        status=422 if error or is_unseen else 200,
+    )
+
+
+def _sign(received: ReceivedProposal, session: Session, sign: Callable[[Session], SubmitResult]) -> GoTo:
+    """Sign a proposal, and say whether its family knows."""
+    result, answer = sign_proposal(session, received, sign)
+    assert received.pupil is not None, "a proposal without a pupil is not signed"
+    if result.is_refused or result.waiting:
+        return GoTo("signed", result_message(result, ""))
+    if answer == "told":
+        return GoTo(PAGE, Message(say("Recorded. The family sees it on its page.")))
+    if answer == "gone":
+        text = say(
+            "It is recorded, but the proposal disappeared while you were signing. The family has probably "
+            "taken it back. Ask them whether the record should stay. If not, open it and take it back."
+        )
+    else:
+        text = say(
+            "It is recorded, but the proposal could not be answered. Open the inbox later to finish that."
+        )
+    return GoTo(path_of(received.pupil), Message(text, "wait"))
+
+
+@routes.post(PAGE + "/{inbox}/{place}/recorded", _proposal_in)
+def answer_recorded(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
+    """Tell the family that a proposal which was signed earlier is recorded."""
+    session = yield say("Asking the server")
+    tell_recorded(session, received)
+    return GoTo(PAGE, Message(say("Recorded. The family sees it on its page.")))
+
+
+@routes.post(PAGE + "/{inbox}/{place}/decline", _proposal_in)
+def decline_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
+    """Tell the family why a proposal is not recorded."""
+    reason = next((reason for reason in REASONS if reason == request.text("why")), None)
+    if reason is None:
+        raise Usage("choose a reason, so that the family knows what to do")
+    session = yield say("Asking the server")
+    decline(session, received, reason)
+    return GoTo(PAGE, Message(say("Declined. The family reads the reason on its page.")))
+
+
+@routes.post(PAGE + "/{inbox}/{place}/mute", _proposal_in)
+def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
+    """Take no more proposals from the slip that has sent this one."""
+    session = yield say("Asking the server")
+    set_muted(session, received.sent.pseudonym, received.sent.slip, is_muted=True)
+    return GoTo(PAGE, Message(say("This slip can send no more proposals. Those that waited are declined.")))
+
+
+@routes.post("unmute/{inbox}")
+def unmute_slip(office: Office, request: PageRequest) -> Job:
+    """Take proposals from a muted slip again."""
+    inbox, slip = office.kept(request.text("inbox"), Inbox) or Inbox(), request.text("slip")
+    pseudonym = next((pupil for pupil, muted in inbox.muted if muted == slip), None)
+    if pseudonym is None:
+        return page("too_old.html", status=409)
+    session = yield say("Asking the server")
+    set_muted(session, pseudonym, slip, is_muted=False)
+    return GoTo(PAGE, Message(say("This slip can send proposals again.")))
+
+
+@routes.get("settings/proposals")
+def show_desk(office: Office, request: PageRequest) -> Job:
+    """Say who receives the school's proposals, and offer to change that."""
+    session = yield say("Asking the server")
+    fetch_desk(session)
+    return page("desk.html", desk=DESK.read(session.store), message=request.message)
+
+
+@routes.post("settings/proposals")
+def change_desk(office: Office, request: PageRequest) -> Job:
+    """Receive the school's proposals on this computer, or switch them off."""
+    is_open = request.text("wanted") == "on"
+    if is_open and not request.text("has_notice"):
+        raise Usage("give families the new notice first, and tick the box")
+    session = yield say("Asking the server")
+    set_desk(session, is_open=is_open)
+    return GoTo("settings/proposals", Message(say("Saved.")))

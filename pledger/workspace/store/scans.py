@@ -1,0 +1,81 @@
+"""Keeps the scans and photos that records name by their SHA-256, encrypted in the workspace's database.
+
+A scan is kept exactly as long as some record on this computer names it, whoever has signed that record. So it
+follows corrections, and is deleted in the same transaction as the last such record. Pages find a scan only
+through a record that is not hidden. Scans are in backups, and never in the files for colleagues.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Iterator
+
+from ledger.records.record import Record
+from pledger.workspace.store.database import Database
+from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.store.tags import Tags
+
+FIELD = "evidence_hash"
+BYTES_MAX = 10 * 1024 * 1024
+"""Enough for a scanner's PDF or a camera's photo. Each backup has all scans."""
+_TABLE = "scans"
+_IS_NAMED = "EXISTS (SELECT 1 FROM index_rows WHERE topic = sealed_rows.name)"
+"""The name of a scan's row is the topic under which the index lists the records that name the scan."""
+
+
+def scan_hash(data: bytes) -> str:
+    """Return the value by which a record names a file."""
+    return hashlib.sha256(data).hexdigest()
+
+
+def scan_of(record: Record) -> str:
+    """Return the hash of the scan to keep with a record; "" if it names none.
+
+    The record schema promises that no copy of a certificate is kept.
+    """
+    return "" if record.kind == "certificate" else str(record.fields.get(FIELD, ""))
+
+
+def scan_topic(tags: Tags, name: str) -> int:
+    """Return the topic of the index for the scan with the hash ``name``."""
+    return tags.topic("scan", name.encode())
+
+
+def delete_unnamed_scans(database: Database) -> None:
+    """Delete the scans that no record names any more, inside the caller's transaction."""
+    database.execute(f"DELETE FROM sealed_rows WHERE kind = ? AND NOT {_IS_NAMED}", [_TABLE])
+
+
+class Scans:
+    """The scans in a workspace. Readers raise `DamagedWorkspace` for a damaged row."""
+
+    def __init__(self, store: SealedStore, tags: Tags) -> None:
+        self._store = store
+        self._tags = tags
+
+    def keep(self, files: Iterable[bytes]) -> None:
+        """Store those of the ``files`` that a record names. Durable on return."""
+        for data in files:
+            topic = scan_topic(self._tags, scan_hash(data))
+            with self._store.writing() as database:
+                if database.execute("SELECT 1 FROM index_rows WHERE topic = ?", [topic]).fetchone():
+                    row = _TABLE, topic, self._store.seal(_TABLE, data)
+                    database.execute("INSERT OR REPLACE INTO sealed_rows VALUES (?, ?, ?)", row)
+
+    def of(self, record: Record) -> bytes | None:
+        """Return the scan that a record names; None if this computer has none."""
+        query, name = "SELECT sealed FROM sealed_rows WHERE kind = ? AND name = ?", scan_of(record)
+        with self._store.reading() as database:
+            row = database.execute(query, [_TABLE, scan_topic(self._tags, name)]).fetchone()
+        if row is None:
+            return None
+        data = self._store.unseal(_TABLE, bytes, row[0])
+        if scan_hash(data) != name:
+            raise self._store.damage_error(_TABLE)
+        return data
+
+    def all(self) -> Iterator[bytes]:
+        """Yield each scan."""
+        with self._store.reading() as database:
+            for (sealed,) in database.execute("SELECT sealed FROM sealed_rows WHERE kind = ?", [_TABLE]):
+                yield self._store.unseal(_TABLE, bytes, sealed)

@@ -1,0 +1,78 @@
+"""Opens and closes the school's desk for families' proposals, and remembers who has it.
+
+The workspace stores no proposal: only how many wait, so that each page can say so without the node.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+from typing import Literal
+
+from ledger import codec
+from pledger.errors import Usage
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.proposal import DeskReport
+from pledger.protocol.signed_request import ask_staff
+from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
+from pledger.workspace.sync.session import Session
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Desk:
+    """What the node said last about the school's desk."""
+
+    state: Literal["unknown", "old_node", "no_right", "closed", "own", "colleague"] = "unknown"
+    count: int = 0
+    """Number of proposals that wait."""
+    loss: bytes = b""
+    """The id of the node's newest loss at that time."""
+
+
+DESK = SealedValue("desk", Desk)
+_WITHOUT_DESK = {"node.malformed": Desk(state="old_node"), "node.unreadable": Desk(state="no_right")}
+"""What a refusal means. A node of release 0.1.0 calls an unknown action malformed."""
+
+
+def fetch_desk(session: Session) -> DeskReport | None:
+    """Ask who has the desk, and store the answer in `DESK`; return None if this key cannot have one.
+
+    Opens the desk again if this key had it until the node was restored. Raises `Unreachable` without the
+    node.
+    """
+    before, school = DESK.read(session.store), {"school": session.workspace.settings.unit}
+    try:
+        answer = session.ask(partial(ask_staff, "proposals", school), LOOK_TIMEOUT_S)
+    except ProblemAnswer as refusal:
+        if refusal.problem.code not in _WITHOUT_DESK:
+            raise
+        DESK.refresh(session.store, _WITHOUT_DESK[refusal.problem.code])
+        return None
+    report = codec.typed(DeskReport, answer, "proposals")
+    if not report.desk:
+        if before.state == "own" and before.loss != report.loss:
+            return set_desk(session, is_open=True)
+        desk = Desk(state="closed")
+    elif report.desk == session.signer.public_key:
+        desk = Desk(state="own", count=report.count, loss=report.loss)
+    else:
+        desk = Desk(state="colleague", count=report.count)
+    DESK.refresh(session.store, desk)
+    return report
+
+
+def set_desk(session: Session, *, is_open: bool) -> DeskReport | None:
+    """Make this key the school's desk, or close the desk; return `fetch_desk`.
+
+    Proposals that wait for another key are lost, and their senders are told so.
+    """
+    change = {"school": session.workspace.settings.unit, "is_open": int(is_open)}
+    try:
+        session.ask(partial(ask_staff, "desk", change))
+    except ProblemAnswer as refusal:
+        if refusal.problem.code != "node.unreadable":
+            raise
+        raise Usage("only a clerk who may make slips and record achievements can do this") from None
+    DESK.write(session.store, Desk())  # so that `fetch_desk` does not take this for the effect of a restore
+    return fetch_desk(session)
