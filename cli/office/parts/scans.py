@@ -10,6 +10,7 @@ from cli.office.web.state import Office
 from ledger.records.record import Record
 from pledger.i18n import say
 from pledger.workspace.families.photos import JPEG_START
+from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store import scans
 
 _TYPES = {
@@ -37,6 +38,12 @@ def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes]
         scans.BYTES_MAX // 1024**2,
     )
     return [], [note]
+
+
+def scan_type(view: WorkspaceView, record: Record) -> str:
+    """Return the media type of a record's scan; "" if this computer has none."""
+    scan = view.scans.of(record)
+    return "" if scan is None else as_download(scan).content_type
 
 
 def as_download(scan: bytes) -> Download:

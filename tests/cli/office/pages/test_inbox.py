@@ -287,6 +287,7 @@ def test_the_photo_follows_a_correction_and_is_hidden_and_destroyed_with_its_rec
     say_what_is_wrong(office, CHESS["title"], "fields")
     fill_in(office, {"result": "1st place"})
     office.press("Sign")
+    assert '<img class="thumbnail' in office.html
     press_record(office, CHESS["title"])
     assert picture_on(office) == PHOTO and PHOTO not in clerk.workspace.database_path.read_bytes()
     assert scans_at(colleague_of(clerk)) == []
