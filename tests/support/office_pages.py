@@ -28,7 +28,7 @@ def new_record(office: OfficeClient, name: str, kind: str) -> str:
 
 
 def fill_in(office: OfficeClient, fields: dict[str, str], **more: str) -> str:
-    """Fill in the form of a record, and return the text of the proposal."""
+    """Fill in the form of a record, and return the text of the page that asks for the signature."""
     return office.press("Check it", **{f"{FORM_FIELD}{name}": text for name, text in fields.items()}, **more)
 
 

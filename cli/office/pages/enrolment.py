@@ -19,7 +19,7 @@ from cli.office.pages.pupils import (
     pupil_page,
 )
 from cli.office.pages.records import other_pupils, shown_of
-from cli.office.pages.signing import ProposalTexts, propose, propose_draft, refusal_text, refuse
+from cli.office.pages.signing import SigningTexts, propose, propose_draft, refusal_text, refuse
 from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.render import day, word
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
@@ -85,7 +85,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     [child] = enrolment.children
     if child.is_open:
         return _new_pupil_form(office, request, child=child)
-    shown = ProposalTexts(
+    shown = SigningTexts(
         title=say("Enrol {name}", typed["name"]),
         back=path_of(child.pupil),
         form="add",
@@ -205,7 +205,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     )
 
 
-def _propose_move(office: Office, session: Session, shown: ProposalTexts, pupil: Pupil, step: Step) -> Page:
+def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: Pupil, step: Step) -> Page:
     """Return the page that proposes to move a pupil to another class, or the reasons against the move."""
     if step.fault:
         return refuse(shown, translated(step.fault))

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from cli.office.pages.pupils import achievement_kinds
-from cli.office.pages.signing import ProposalTexts, propose_draft, result_message
+from cli.office.pages.signing import SigningTexts, propose_draft, result_message
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, other_faults, typed_in
 from cli.office.web.answers import Answer, Download, GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.render import day
@@ -96,7 +96,7 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
         draft = draft_proposal(session, received, kind, typed, title)
     except ListRefused as error:
         return form(error)
-    shown = ProposalTexts(
+    shown = SigningTexts(
         title=title,
         back=PAGE,
         about=f"{office.name_of(received.pupil)}, {received.pupil.class_name}",

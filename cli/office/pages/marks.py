@@ -8,7 +8,7 @@ from functools import partial
 
 from cli.office.pages.classes import chosen_book, class_of_year_in
 from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
-from cli.office.pages.signing import ProposalTexts, Row, doubt_text, propose, refusal_text, refuse
+from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text, refuse
 from cli.office.pages.subjects import ask_about_subject
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
 from cli.office.parts.scans import remember_scan
@@ -157,7 +157,7 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
     if faults:
         return _column_page(office, column, faults)
     check_corrections(session, [correction for _, correction in corrections])
-    shown = ProposalTexts(
+    shown = SigningTexts(
         title=column.title,
         about=say("Class {name}", column.class_name),
         back=column.class_page,
@@ -200,7 +200,7 @@ def _corrections(
 def _propose_list(
     office: Office,
     session: Session,
-    shown: ProposalTexts,
+    shown: SigningTexts,
     listed: TypedList,
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
@@ -248,7 +248,7 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
     if not (typed and pupils) or request.text("change"):
         return _achievement_page(office, request, ticked, ())
     values = {f"{FIELD}{name}": text for name, text in typed.items()}
-    shown = ProposalTexts(
+    shown = SigningTexts(
         title=spoken("title", kind),
         back=f"class/{request.text('class')}",
         form=f"achievement/{request.text('class')}/{kind}",

@@ -9,7 +9,7 @@ from functools import partial
 
 from cli.office.pages.enrolment import last_notice, shown_notice
 from cli.office.pages.pupils import class_address, class_of
-from cli.office.pages.signing import ProposalTexts, propose, refusal_text, refuse
+from cli.office.pages.signing import SigningTexts, propose, refusal_text, refuse
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page
 from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.render import day, word
@@ -199,7 +199,7 @@ def check_step(office: Office, request: PageRequest) -> Job:
     session = yield say("Asking the server")
     draft = _draft_of(office, session)
     titles = {"leave": say("Leavers"), "move": say("Move up"), "enrol": say("New pupils")}
-    shown = ProposalTexts(title=titles[name], back=PAGE)
+    shown = SigningTexts(title=titles[name], back=PAGE)
     progress = progress_of(session.register, draft, office.today)
     if not draft.is_saved:
         return refuse(shown, say("Look through the draft and save it first."))
@@ -215,7 +215,7 @@ def check_step(office: Office, request: PageRequest) -> Job:
 
 
 def _propose_steps(
-    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, *, are_leaving: bool
+    office: Office, session: Session, shown: SigningTexts, year: YearDraft, *, are_leaving: bool
 ) -> Page:
     """Propose the records that are due, either for the leavers or for the pupils who stay."""
     pairs = [
@@ -278,7 +278,7 @@ def _step_text(step: Step) -> str:
 
 
 def _propose_newcomers(
-    office: Office, session: Session, shown: ProposalTexts, year: YearDraft, request: PageRequest
+    office: Office, session: Session, shown: SigningTexts, year: YearDraft, request: PageRequest
 ) -> Page:
     """Propose the enrolment of the newcomers whose first day has come."""
     notice = shown_notice(office, request)

@@ -182,7 +182,7 @@ def class_fault(name: str, level: str) -> str:
 
 
 def class_text(name: str, level: str) -> str:
-    """Return the name of a class for a proposal, with the year of study unless the name states it."""
+    """Return the name of a class for a question, with the year of study unless the name states it."""
     return name if level in ("", level_in(name)) else say("{name} (year of study {level})", name, level)
 
 

@@ -104,11 +104,11 @@ def test_a_step_that_is_signed_in_two_tabs_is_recorded_once(
     with_button = office.html, office.url
     office.get("year")
     office.press("move")
-    with_proposal = office.html, office.url
+    with_unsigned = office.html, office.url
     office.get("year")
     office.press("move")
     office.press("Sign")
-    office.html, office.url = with_proposal
+    office.html, office.url = with_unsigned
     office.press("Sign")
     office.html, office.url = with_button
     assert "This is recorded already." in office.press("move")
