@@ -9,7 +9,7 @@ from functools import partial
 from cli.office.pages.pupils import achievement_kinds
 from cli.office.pages.signing import SigningTexts, propose_draft, result_message
 from cli.office.parts.fields import FIELD, fields_of, filled, line_about, other_faults, typed_in
-from cli.office.web.answers import Answer, Download, GoTo, Message, Page, PageRequest, page, path_of
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, Picture, page, path_of
 from cli.office.web.render import day
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
@@ -78,7 +78,7 @@ def _path_in(request: PageRequest) -> str:
 @routes.get(PAGE + "/{inbox}/{place}/photo", _proposal_in)
 def show_photo(office: Office, request: PageRequest, received: ReceivedProposal) -> Answer:
     """Serve the photo of a proposal."""
-    return Download(name="photo.jpg", data=received.photo, content_type="image/jpeg")
+    return Picture(data=received.photo, content_type="image/jpeg")
 
 
 @routes.form(PAGE + "/{inbox}/{place}", _proposal_in)

@@ -1,24 +1,20 @@
-"""Carries a scan from the form in which it was chosen to the signature, and serves stored scans."""
+"""Carries a scan from the form in which it was chosen to the signature, and tells pictures from other files."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from cli.office.parts.fields import FIELD
-from cli.office.web.answers import Download, PageRequest, Upload
+from cli.office.web.answers import PageRequest, Upload
 from cli.office.web.state import Office
 from ledger.records.record import Record
 from pledger.i18n import say
 from pledger.workspace.families.photos import JPEG_START
-from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store import scans
 
-_TYPES = {
-    JPEG_START: ("scan.jpg", "image/jpeg"),
-    b"\x89PNG\r\n\x1a\n": ("scan.png", "image/png"),
-    b"%PDF-": ("scan.pdf", "application/pdf"),
-}
-"""By the first bytes of a file. Its name is not kept, because it may be a pupil's."""
+_SUFFIXES = {JPEG_START: "jpg", b"\x89PNG\r\n\x1a\n": "png", b"%PDF-": "pdf", b"PK\x03\x04": "zip"}
+PICTURE_TYPES = {"jpg": "image/jpeg", "png": "image/png"}
+"""The scans that pages show, by suffix. All others can only be saved."""
 
 
 def remember_scan(office: Office, request: PageRequest) -> None:
@@ -40,14 +36,9 @@ def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes]
     return [], [note]
 
 
-def scan_type(view: WorkspaceView, record: Record) -> str:
-    """Return the media type of a record's scan; "" if this computer has none."""
-    scan = view.scans.of(record)
-    return "" if scan is None else as_download(scan).content_type
-
-
-def as_download(scan: bytes) -> Download:
-    """Return a scan with a type that lets no browser run it."""
-    known = (found for start, found in _TYPES.items() if scan.startswith(start))
-    name, content_type = next(known, ("scan", "application/octet-stream"))
-    return Download(name=name, data=scan, content_type=content_type)
+def suffix_of(scan: bytes | None) -> str:
+    """Return the suffix that fits a scan's first bytes; "" for no scan. Its name may be a pupil's, and is not
+    kept."""
+    if scan is None:
+        return ""
+    return next((suffix for start, suffix in _SUFFIXES.items() if scan.startswith(start)), "bin")

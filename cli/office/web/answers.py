@@ -120,6 +120,14 @@ class Download:
     content_type: str = "application/octet-stream"
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Picture:
+    """A JPEG or PNG that a page shows. The browser stores no copy."""
+
+    data: bytes = field(repr=False)
+    content_type: str
+
+
 _SECRET = secrets.token_bytes(32)
 
 
@@ -138,7 +146,7 @@ def path_of(pupil: Pupil) -> str:
     return f"pupils/{in_address(pupil.pseudonym)}"
 
 
-Answer: TypeAlias = Page | GoTo | Download
+Answer: TypeAlias = Page | GoTo | Download | Picture
 LOCKED = Page(template="unlock.html")
 """Asks for the passphrase. After the passphrase, the same address shows the page that the user wanted."""
 ENDED = Page(template="ended.html")

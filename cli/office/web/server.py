@@ -32,6 +32,7 @@ from cli.office.web.answers import (
     Message,
     Page,
     PageRequest,
+    Picture,
     Upload,
     page,
 )
@@ -255,7 +256,7 @@ class Server:
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
     def _response(self, answer: Answer, path: str, again: ShownForm | None = None) -> web.StreamResponse:
-        """Turn the answer of a page function (page, redirect or download) into an HTTP response."""
+        """Turn the answer of a page function (page, redirect, download or picture) into an HTTP response."""
         match answer:
             case GoTo(path, message):
                 query = f"?message={self.office.keep(message)}" if message else ""
@@ -263,6 +264,8 @@ class Server:
             case Download(name=name, data=data, content_type=content_type):
                 saved = {"Content-Disposition": f"attachment; filename*=UTF-8''{quote(name)}"}
                 return web.Response(body=data, content_type=content_type, headers=saved)
+            case Picture(data=data, content_type=content_type):
+                return web.Response(body=data, content_type=content_type)
             case Page():
                 return self._render(answer, path, again)
 

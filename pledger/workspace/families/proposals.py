@@ -122,7 +122,7 @@ def _open(session: Session, sent: SealedProposal) -> ReceivedProposal:
     content = _content_of(session, sent)
     if content is None:
         return ReceivedProposal(sent=sent, pupil=pupil, fault=_UNREADABLE)
-    typed = {name: clean(text) for name, text in content.fields.items()}
+    typed: dict[str, str] = {name: clean(text) for name, text in content.fields.items()}
     history, photo = session.history(), scan_hash(content.photo)
     with_photo = [
         held
@@ -131,6 +131,7 @@ def _open(session: Session, sent: SealedProposal) -> ReceivedProposal:
     ]
     signed = next((held for held in with_photo if held.record.pseudonym == sent.pseudonym), None)
     senders = _pupils_with_slip(pupils, content.slip)
+    fault: str
     if pupil is None:
         fault = _UNKNOWN_PUPIL
     elif content.slip != sent.slip or (senders and pupil not in senders):

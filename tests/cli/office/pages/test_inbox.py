@@ -21,6 +21,7 @@ from pledger.protocol.proposal import Content, seal_content
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.families import proposals
 from pledger.workspace.store import scans
+from pledger.workspace.store.download_notes import read_downloads
 from pledger.workspace.store.outbox import Outbox
 from pledger.workspace.sync.desk import DESK, set_desk
 from tests.support.agencies import Nodes
@@ -337,5 +338,5 @@ def test_a_scan_that_the_office_adds_is_kept_unless_it_is_too_large_or_of_a_cert
             office.press("Check it", **({"field-title": "Scanned"} if data == pdf else {}))
             office.press("Sign")
         press_record(office, "Scanned")
-        office.follow("Save the file that belongs to this record")
-        assert [office.saved] == scans_at(clerk) == [pdf]
+        office.press("Save the file that belongs to this record")
+        assert [office.saved] == scans_at(clerk) == [pdf] and len(read_downloads(clerk.store)) == 1
