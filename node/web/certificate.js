@@ -1,12 +1,15 @@
 // Draws what the reader of a link sees. On paper this page is the certificate, and the family's page has it as a preview.
 
 /* global coverHeading, wordmark -- frame.js */
-/* global disc, el, flat, note, row, section, soft, unique -- parts.js */
-/* global achievementRow, colouring, columnsOf, columnTitle, isAchievement, markTable, newestFirst, organisationTitle,
-   scanComparison, studyYearText, whereabouts -- records.js */
+/* global disc, el, flat, grouped, note, row, section, soft, unique -- parts.js */
+/* global achievementRow, bySubject, colouring, columnHead, columnOf, columnsOf, columnTitle, isAchievement, markText,
+   newestFirst, organisationTitle, scanComparison, studyYearText, whereabouts -- records.js */
 /* global marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */
 /* global capital, dayText, t, titleOf, yearText -- words.js */
 /* exported certificate */
+
+const LINES_ON_SHEET = 41; // of marks and achievements on the first sheet, set tightly
+const WIDE_COLUMNS_MAX = 6; // more school years need a smaller type on paper
 
 // Returns the page for a reading (verdict.js). `extra` is {code, action, footer}: what only the real link has.
 function certificate(reading, extra = {}) {
@@ -23,20 +26,14 @@ function certificate(reading, extra = {}) {
       more: evidence_hash && scanComparison(evidence_hash)
     });
   };
-  const marks = yearsOf(reading).map(yearOfMarks);
-  const authors = () =>
-    section(
-      t("Who recorded this"),
-      organisations.map((organisation) => authorRow(organisation, colourOf))
-    );
-  const left = section(t("Achievements"), achievements.map(drawn));
-  const columns = left.length ? [[left], [marks]] : [[marks], []];
-  // On paper the organisations fill the shorter column, so that one sheet is enough more often.
-  if (left.length && 3 * achievements.length < linesOfMarks(reading)) {
-    columns[0].push(el("div", {class: "paper"}, authors()));
-    columns[1].push(el("div", {class: "screen"}, authors()));
-  } else columns[1].push(authors());
-  columns[1].push(extra.action);
+  const authors = organisations.map((organisation) => authorRow(organisation, colourOf));
+  const years = yearsOf(reading).reverse();
+  // On paper the marks come first. There the table has most room, so it is not moved to the next sheet.
+  const sections = [
+    el("section", {}, marksSection(years)),
+    el("section", {class: "achievements"}, section(t("Achievements"), achievements.map(drawn))),
+    el("section", {class: "authors"}, section(t("Who recorded this"), authors), issuer && signatureLines())
+  ];
   return {
     title: t("Record of achievement"),
     isWide: true,
@@ -50,23 +47,26 @@ function certificate(reading, extra = {}) {
     ],
     main: [
       verdict(reading),
-      el(
-        "div",
-        {class: "columns"},
-        columns.map((content) => el("section", {}, content))
-      ),
-      issuer && signatureLines()
+      el("div", {class: "document " + paperLayout(years, achievements, Boolean(issuer))}, sections),
+      extra.action
     ],
-    footer: extra.footer
+    footer: [el("p", {class: "paper"}, el("b", {}, first.name), " · ", t("Record of achievement")), extra.footer]
   };
 }
 
-// Estimates how many lines the tables of marks take, with their headings.
-function linesOfMarks(reading) {
-  return yearsOf(reading).reduce(
-    (sum, {marks}) => sum + 7 + unique(marks.map(({fields}) => fields.subject_title)).length,
-    0
-  );
+// Returns the classes that leave no sheet mostly empty. Paper cannot be measured from here, so lines are estimated.
+function paperLayout(years, achievements, isSigned) {
+  const subjects = bySubject(flat(years.map(({marks}) => marks))).length;
+  const ofMarks = subjects ? subjects + 9 : 0;
+  const sheets = (ofMarks + 2 * achievements.length + (isSigned ? 4 : 0)) / LINES_ON_SHEET;
+  const isShort = sheets < 0.45;
+  const needsSecondSheet = sheets > 1 && sheets < 1.6;
+  const tableFitsRoomy = subjects <= 18 && years.length <= WIDE_COLUMNS_MAX;
+  const eachFillsSheet = subjects >= 7 && achievements.length <= 14;
+  return flat([
+    tableFitsRoomy && (isShort || needsSecondSheet) && "roomy",
+    needsSecondSheet && eachFillsSheet && "two-sheets"
+  ]).join(" ");
 }
 
 function issuedText(issuer) {
@@ -87,32 +87,94 @@ function authorRow(organisation, colourOf) {
   return row(content, null, {classes: colourOf(organisation), picture: disc("school")});
 }
 
-// Draws the marks of a school year, and says how many the school holds today.
-function yearOfMarks({year, marks}) {
-  const isShort = marks.length < year.held;
-  const gap = () => el("span", {class: isShort && "is-wait"}, "–");
-  const scales = unique(marks.map(({fields}) => fields.scale)).map((scale) => capital(titleOf("scale", scale)) + ". ");
-  const terms = t("Covered: {terms}.", {terms: columnsOf(marks).map(columnTitle).join(", ")});
-  const authors = unique(marks.map(({by}) => organisationTitle(by))).join(", ");
-  return [
-    el("h2", {}, t("Marks"), " ", el("small", {}, flat([studyYearText(year.level), yearText(year.period)]).join(", "))),
-    countOfMarks(marks.length, year),
-    marks.length > 0 && [
-      el(
-        "div",
-        {class: "card after"},
-        markTable(marks, (subject) => subject, gap)
-      ),
-      el("p", {class: "soft after"}, authors, ". ", scales, terms)
+// Marks. Each of `years` is {year, marks}: what one school shows of one school year.
+
+function marksSection(years) {
+  const shown = years.filter(({marks}) => marks.length);
+  return (
+    years.length > 0 && [
+      el("h2", {}, t("Marks")),
+      countsOfMarks(years),
+      shown.length > 0 && [el("div", {class: "card after"}, transcript(shown)), legend(shown)]
     ]
-  ];
+  );
 }
 
-function countOfMarks(shown, {held, has_gaps}) {
-  const rest = t("{marks} that the school holds for this year.", {marks: ""});
-  if (shown < held || has_gaps || !held) {
-    const gaps = has_gaps > 0 && " " + t("It may have given more.");
-    return note("wait", el("strong", {}, marksCountText(shown, held)), rest, gaps);
-  }
-  return el("p", {}, el("b", {}, held === 1 ? t("The only mark") : t("All {count} marks", {count: held})), rest);
+// Says how many marks the school holds today. Each year that lacks some gets a warning of its own.
+function countsOfMarks(years) {
+  const incomplete = years.filter(({year, marks}) => marks.length < year.held || year.has_gaps || !year.held);
+  const warning = ({year, marks}) =>
+    note(
+      "wait after",
+      el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.held)),
+      t("{marks} that the school holds for this year.", {marks: ""}),
+      year.has_gaps > 0 && " " + t("It may have given more.")
+    );
+  if (incomplete.length) return incomplete.map(warning);
+  const count = years.reduce((sum, {year}) => sum + year.held, 0);
+  const rest =
+    years.length === 1
+      ? t("{marks} that the school holds for this year.", {marks: ""})
+      : t("{marks} held for these school years.", {marks: ""});
+  return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count})), rest);
+}
+
+// Draws one table with a row for each subject and a column for each school year.
+function transcript(years) {
+  const columns = years.map(({year, marks}) => ({year, marks, terms: columnsOf(marks)}));
+  const head = ({year, terms}) =>
+    el(
+      "th",
+      {scope: "col"},
+      el("b", {}, yearText(year.period)),
+      el("span", {}, studyYearText(year.level)),
+      termsInCell(terms, columnHead)
+    );
+  const cell = ({year, marks, terms}, ofSubject) => {
+    const given = marks.filter((mark) => ofSubject.includes(mark));
+    const gap = () => el("span", {class: marks.length < year.held && "is-wait"}, "–");
+    const valueIn = (term) => {
+      const values = given.filter((mark) => columnOf(mark) === term).map(markText);
+      return values.join(" / ") || gap();
+    };
+    return el("td", {}, given.length ? termsInCell(terms, valueIn) : gap());
+  };
+  const line = ([subject, ofSubject]) =>
+    el(
+      "tr",
+      {},
+      el("th", {scope: "row"}, subject),
+      columns.map((column) => cell(column, ofSubject))
+    );
+  const table = el(
+    "table",
+    {class: years.length > WIDE_COLUMNS_MAX ? "transcript dense" : "transcript"},
+    el("thead", {}, el("tr", {}, el("th", {scope: "col"}, t("Subject")), columns.map(head))),
+    el("tbody", {}, bySubject(flat(years.map(({marks}) => marks))).map(line))
+  );
+  return el("div", {class: "scroll", tabindex: "0"}, table);
+}
+
+// Lists something for each term, in the same order in a column's head and cells. The year's mark is bold.
+function termsInCell(terms, contentOf) {
+  const tags = {year: "b", exam: "i"};
+  return el(
+    "span",
+    {class: "terms"},
+    terms.map((term, at) => [at > 0 && ", ", el(tags[term] || "span", {}, contentOf(term))])
+  );
+}
+
+// Says who gave the marks, on which scale and for which terms. Years that agree in this share a line.
+function legend(years) {
+  const description = ({marks}) => {
+    const authors = unique(marks.map(({by}) => organisationTitle(by))).join(", ");
+    const scales = unique(marks.map(({fields}) => capital(titleOf("scale", fields.scale))));
+    const terms = t("Covered: {terms}.", {terms: columnsOf(marks).map(columnTitle).join(", ")});
+    return [authors, ...scales, terms].join(". ");
+  };
+  const lines = grouped(years, description).map(([text, some]) =>
+    soft(some.map(({year}) => yearText(year.period)).join(", "), ": ", text)
+  );
+  return el("div", {class: "after"}, lines);
 }

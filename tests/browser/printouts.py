@@ -21,6 +21,8 @@ class Printout:
 
     text: str
     """The text of all sheets, with single spaces."""
+    texts: list[str]
+    """The text of each sheet."""
     sheets: list[tuple[int, int]]
     """Width and height of each sheet in millimetres."""
     codes: list[str]
@@ -35,7 +37,7 @@ class Printout:
 
 def read_printout(pdf: bytes) -> Printout:
     with pypdfium2.PdfDocument(pdf) as document:
-        text = " ".join(page.get_textpage().get_text_range() for page in document)
+        texts = [" ".join(page.get_textpage().get_text_range().split()) for page in document]
         sheets = [
             (round(page.get_width() / POINTS_IN_MM), round(page.get_height() / POINTS_IN_MM))
             for page in document
@@ -43,7 +45,7 @@ def read_printout(pdf: bytes) -> Printout:
         picture = document[0].render(scale=2).to_pil().convert("RGB")
     colours = {colour for _, colour in picture.getcolors(picture.width * picture.height)}
     codes = [str(code.text) for code in zxingcpp.read_barcodes(picture)]
-    return Printout(" ".join(text.split()), sheets, codes, AMBER in colours)
+    return Printout(" ".join(texts), texts, sheets, codes, AMBER in colours)
 
 
 def printed(browser: Browser) -> Printout:
