@@ -10,6 +10,9 @@
 /* global capital, dayOf, dayText, hourText, t, titleOf -- words.js */
 /* exported news, notices, restores */
 
+// A family has been handed the notice, and knows which class the child is in.
+const NEVER_NEW = ["notice", "enrolment"];
+
 // Returns the notices of a slip. They name the organisation if there are several.
 function notices(slip) {
   const {seen, problem} = slip;
@@ -83,18 +86,15 @@ function news(open) {
   return section("", open.map(newsOf), "news");
 }
 
-// Returns all since the last earlier day on which the slip was used. So something may be new twice, but is never missed.
+// Returns what has come since the slip's last visit before today. A node of 0.1.0 does not say `was_seen`: there, what
+// was recorded on the day of that visit is new once more.
 function newsOf(slip) {
   const {visits, today, records, looks, key} = slip.seen;
-  const since = visits
-    .map(dayOf)
-    .filter((day) => day < today)
-    .pop();
-  if (!since) return [];
-  const fresh = records.filter(
-    (record) => record.on >= since && record.state === "live" && record.asked_by !== key.slip
-  );
-  const recent = looks.filter(({hour}) => dayOf(hour) >= since).sort((one, other) => other.hour - one.hour);
+  const lastVisit = visits.filter((hour) => dayOf(hour) < today).pop();
+  if (!lastVisit) return [];
+  const isNew = (record) => record.on >= dayOf(lastVisit) && !record.was_seen && !NEVER_NEW.includes(record.kind);
+  const fresh = records.filter((record) => isNew(record) && record.state === "live" && record.asked_by !== key.slip);
+  const recent = looks.filter(({hour}) => hour >= lastVisit).sort((one, other) => other.hour - one.hour);
   const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
   const ofKind = ([kind, some]) => {
     const title = t("New: {what}", {what: titleOf("kind", kind)});

@@ -65,6 +65,25 @@ def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: P
         assert school.node.records.enter_journal(NOW_MS + (hour + 1) * HOUR_MS).kept_back == 0
 
 
+def test_only_what_was_logged_after_the_last_visit_of_an_earlier_day_is_unseen(
+    school: School, parent: Parent
+) -> None:
+    """Both marks and all visits of the first day fall into one hour."""
+
+    def unseen() -> set[bytes]:
+        return {record["record"] for record in parent.see()["records"] if not record["was_seen"]}
+
+    before, after = mark("anna", "history", number=7), mark("anna", "biology", number=8)
+    parent.see()
+    school.take(school.agency.entry([before], number=7))
+    parent.see()
+    school.take(school.agency.entry([after], number=8))
+    parent.now_ms += MS_PER_DAY
+    assert unseen() == unseen() == {after.hash}
+    parent.now_ms += MS_PER_DAY
+    assert unseen() == set()
+
+
 @pytest.mark.slow
 def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> None:
     """The last visit of an earlier day stays however busy today is, and visits end with the slip."""
