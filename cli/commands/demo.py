@@ -64,6 +64,11 @@ WAIT_TIMEOUT_S = 120
 POLL_S = 0.05
 SAMPLES = Path(__file__).parents[1] / "samples"
 AGENCIES = ("district", "sport", "centre")
+RESTORED = "sport"
+"""The agency whose node is restored and forks. It warns its families of that, so the sample pupil has no
+records there."""
+WORKSPACES_OF_PUPIL = {"district": "district-clerk", "sport": "district-club-clerk", "centre": "centre-clerk"}
+"""Name of a list in ``pupil.toml`` to the workspace that records it."""
 NOTICE = b"What is recorded about your child, why, and how to say no.\n"
 AWARD = "contest_award"
 """The kind of record that the family decides about."""
@@ -86,10 +91,14 @@ class Country(NamedTuple):
     folder: Path
     schools: Mapping[str, DemoSchool]
     """Agency to its school."""
+    club: DemoSchool
+    """The sample pupil's club, which the district registers beside her school."""
     pupil: str
     """Local id of the pupil whose family decides about its records."""
     contest: str
     """A contest that this pupil wins during the demonstration."""
+    race: str
+    """A race whose result the restored node forgets."""
     spare_sample: str
     """A list that the visitor can import in the office."""
 
@@ -119,8 +128,15 @@ RUSSIA = Country(
             ["roster-centre", "courses-centre"],
         ),
     },
+    club=DemoSchool(
+        "Управление образования Светлоозёрска",
+        "club-5",
+        About(title="Клуб плавания «Дельфин»", town="Светлоозёрск", telephone="+7 000 555-05-19"),
+        [],
+    ),
     pupil="7a-01",
     contest="Кенгуру",
+    race="Кросс",
     spare_sample="sport.csv",
 )
 ENGLAND = Country(
@@ -146,8 +162,15 @@ ENGLAND = Country(
             ["roster-centre", "courses"],
         ),
     },
+    club=DemoSchool(
+        "Wrenshire County Council",
+        "dolphins",
+        About(title="Marlbrook Dolphins", town="Marlbrook", telephone="01632 960 519"),
+        [],
+    ),
     pupil="10a-01",
     contest="Bebras",
+    race="Relay",
     spare_sample="french.csv",
 )
 COUNTRIES = {country.name: country for country in (RUSSIA, ENGLAND)}
@@ -308,7 +331,7 @@ def _demonstrate(run: DemoRun, *, keep_running: bool, is_attended: bool) -> None
     records += _record_five_years(run)
     portfolio = _open_portfolio(run)
     fork = _fork_and_repair(run)
-    records += 1  # the award that was appended before the fork
+    records += 2  # the results that are appended by hand, before the fork and for the family
     page = _let_family_decide(run)
     logs, changed = _verify(run, ledger_id)
     nodes = [run.status(agency) for agency in AGENCIES]
@@ -373,14 +396,14 @@ def _found_ledger(run: DemoRun) -> str:
     return str(founded["ledger_id"])
 
 
-def _make_clerk(run: DemoRun, agency: str, home: str) -> None:
+def _make_clerk(run: DemoRun, agency: str, home: str, school: DemoSchool) -> None:
     """Create a clerk's workspace with a new key, and give the key the right to write records."""
-    code = run.country.schools[agency].unit
-    unit = f"--school {code}" if agency == "district" else f"--issuer {code}"
+    option = "--school" if school == run.country.schools["district"] else "--issuer"
+    unit = f"{option} {school.unit}"
     invitation = run.pledger(f"invite --dir {agency}")["invitation"]
     check_code = shlex.quote(run.pledger(f"join {invitation} {unit} --home {home}")["check_code"])
     terms = f"--role clerk --until {end_of_school_year(now().date())}"
-    about = asdict(run.country.schools[agency].about)
+    about = asdict(school.about)
     names = " ".join(f"--{option} {shlex.quote(text)}" for option, text in about.items())
     run.pledger(f"admit {check_code} {terms} {names} --yes --dir {agency}")
 
@@ -388,7 +411,7 @@ def _make_clerk(run: DemoRun, agency: str, home: str) -> None:
 def _record_lists(run: DemoRun, agency: str) -> int:
     """Let a clerk enrol a class and import lists. Return the number of new records."""
     home = f"{agency}-clerk"
-    _make_clerk(run, agency, home)
+    _make_clerk(run, agency, home, run.country.schools[agency])
     folder, names = run.country.folder, run.country.schools[agency].samples
     class_list, *lists = [shlex.quote(str(folder / f"{name}.csv")) for name in names]
     notice = "--notice-file notice.txt --shown-on 2026-09-01"
@@ -407,8 +430,11 @@ def _record_five_years(run: DemoRun) -> int:
     """Let the three clerks record the sample pupil's years, as a school's program would; return the
     number."""
     pupil, passphrase = sample.read_pupil(run.country.folder), run.passphrase()
-    schools = {agency: Workspace(f"{agency}-clerk", passphrase=passphrase) for agency in AGENCIES}
-    records = sum(sample.record_years(school, pupil, agency, NOTICE) for agency, school in schools.items())
+    _make_clerk(run, "district", WORKSPACES_OF_PUPIL["sport"], run.country.club)
+    records = sum(
+        sample.record_years(Workspace(home, passphrase=passphrase), pupil, name, NOTICE)
+        for name, home in WORKSPACES_OF_PUPIL.items()
+    )
     run.tell(f"school, club and music school recorded five years of one pupil from Python: {records} records")
     return records
 
@@ -416,8 +442,8 @@ def _record_five_years(run: DemoRun) -> int:
 def _open_portfolio(run: DemoRun) -> dict[str, str]:
     """Open the sample pupil's three slips as the family; return the page's address and the digits."""
     digits, slips = draw_digits(os.urandom), []
-    for agency in AGENCIES:
-        with contextlib.redirect_stderr(io.StringIO()), open_session(Path(f"{agency}-clerk"), None) as clerk:
+    for home in WORKSPACES_OF_PUPIL.values():
+        with contextlib.redirect_stderr(io.StringIO()), open_session(Path(home), None) as clerk:
             slips.append(sample.open_slip(clerk, digits))
     run.tell("her family opened its three slips")
     return {"url": sample.address_of(slips), "digits": " ".join(textwrap.wrap(digits, 4))}
@@ -451,21 +477,22 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
     A second clerk signs in the second history. A key that signs in both histories could not record anything
     until the key's workspace is repaired.
     """
-    data, backup = run.directory / "district" / "data", run.directory / "backup"
-    run.stop("district")
+    data, backup = run.directory / RESTORED / "data", run.directory / "backup"
+    clerk, colleague = f"{RESTORED}-clerk", f"{RESTORED}-clerk-2"
+    run.stop(RESTORED)
     shutil.copytree(data, backup)
-    run.start_nodes("district")
-    fields = f"title={run.country.contest} level=school result=Gold date=2026-11-12"
-    appended = run.pledger(f"append {AWARD} {fields} --pupil {run.country.pupil} --home district-clerk")
-    run.tell(f"district: appended one {AWARD} by hand")
-    sizes = _wait_until_certified(run, {"district": appended["entries"][0]["index"] + 1})
+    run.start_nodes(RESTORED)
+    fields = f"title={run.country.race} level=school result=Gold date=2026-11-12"
+    appended = run.pledger(f"append sport_award {fields} --pupil sp-01 --home {clerk}")
+    run.tell(f"{RESTORED}: appended one sport_award by hand")
+    sizes = _wait_until_certified(run, {RESTORED: appended["entries"][0]["index"] + 1})
     run.stop(*run.urls)
     shutil.rmtree(data)
     system.move(backup, data)
-    run.start_nodes("district", alone=True)
-    _make_clerk(run, "district", "district-clerk-2")
-    run.tell("district: restored from the backup and forced to go on: its log forks")
-    run.start_nodes("sport", "centre")
+    run.start_nodes(RESTORED, alone=True)
+    _make_clerk(run, RESTORED, colleague, run.country.schools[RESTORED])
+    run.tell(f"{RESTORED}: restored from the backup and forced to go on: its log forks")
+    run.start_nodes("district", "centre")
 
     def has_evidence(agency: str) -> bool:
         """Return whether the agency's node has proven a fork and stored a second branch."""
@@ -473,19 +500,20 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
         return any(fork["is_proven"] and fork["branches"] for fork in forks)
 
     run.wait("evidence at each node", lambda: all(map(has_evidence, AGENCIES)))
-    evidence = run.pledger(f"repair export district --url {run.urls['sport']} -o district.fork")["bytes"]
+    exported = run.pledger(f"repair export {RESTORED} --url {run.urls['district']} -o {RESTORED}.fork")
+    evidence = exported["bytes"]
     run.tell(
-        f"sport found the fork: district signed two different logs ({evidence} bytes of evidence). "
-        "The log demo/district/1 is closed"
+        f"district found the fork: {RESTORED} signed two different logs ({evidence} bytes of evidence). "
+        f"The log demo/{RESTORED}/1 is closed"
     )
-    opened = run.pledger("repair --yes --dir district")
+    opened = run.pledger(f"repair --yes --dir {RESTORED}")
     kept, moved, rejected = opened["kept"]["size"], opened["moved"], opened["rejected"]
     run.tell(f"{opened['origin']} opened: {kept} entries kept, {moved} moved, {rejected} rejected")
     # the other agencies adopt the new card, each by an entry in its own log
-    sizes = {agency: size + 1 for agency, size in sizes.items()} | {"district": 1 + moved}
-    run.pledger("outbox send --home district-clerk")  # gives the node the record that the backup lacked
-    run.pledger("outbox send --home district-clerk-2")  # the school's families wait for each of its clerks
-    after = kept + _wait_until_certified(run, sizes)["district"]
+    sizes = {agency: size + 1 for agency, size in sizes.items()} | {RESTORED: 1 + moved}
+    run.pledger(f"outbox send --home {clerk}")  # gives the node the record that the backup lacked
+    run.pledger(f"outbox send --home {colleague}")  # the club's families wait for each of its clerks
+    after = kept + _wait_until_certified(run, sizes)[RESTORED]
     before = kept + moved + rejected
     sizes_of_log = {"evidence_bytes": evidence, "entries_before": before, "entries_after": after}
     return sizes_of_log | {"detected": True, "reconciled": True, "certified": True}
@@ -495,9 +523,11 @@ def _let_family_decide(run: DemoRun) -> str:
     """Let a family show awards to another agency, end the sharing, and ask to erase the awards. Return the
     address of the family's page.
 
-    The family signs paper forms, and two clerks enter the forms. The second clerk's key was granted in the
-    history that was closed, and the grant is also valid in the repaired log.
+    The family signs paper forms, and two clerks enter the forms.
     """
+    _make_clerk(run, "district", "district-clerk-2", run.country.schools["district"])
+    fields = f"title={run.country.contest} level=school result=Gold date=2026-11-12"
+    run.pledger(f"append {AWARD} {fields} --pupil {run.country.pupil} --home district-clerk")
     with (
         contextlib.redirect_stderr(io.StringIO()),
         open_session(Path("district-clerk"), None) as clerk,

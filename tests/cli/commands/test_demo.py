@@ -159,8 +159,9 @@ def test_it_ends_with_an_office_to_click_through(demo: dict[str, Any]) -> None:
 def test_its_office_and_workspaces_record_lists_afterwards(demo: dict[str, Any]) -> None:
     """A newcomer tries the page and the commands: no workspace was damaged by the fork."""
     assert "10 records are now in the ledger." in demo["signed"]
-    homes = ("district-clerk", "district-clerk-2", "sport-clerk", "centre-clerk")
-    assert demo["recorded"] == dict.fromkeys(homes, 3)
+    homes = ("district-clerk", "district-club-clerk", "sport-clerk", "centre-clerk")
+    second_clerks = ("district-clerk-2", "sport-clerk-2")
+    assert demo["recorded"] == dict.fromkeys((*homes, *second_clerks), 3)
 
 
 def test_no_file_of_the_dossier_can_change_unseen(demo: dict[str, Any]) -> None:
@@ -196,15 +197,15 @@ def test_a_restored_node_forks_is_caught_and_mends_its_log(demo: dict[str, Any],
     assert fork["detected"] is fork["reconciled"] is fork["certified"] is True
     assert 0 < fork["evidence_bytes"] < 4096
     assert 2 < fork["entries_before"] <= fork["entries_after"]
-    assert [one["origin"] for one in demo["agencies"]].count("demo/district/2") == 1
-    evidence = Path(demo["dir"]) / "district.fork"
+    assert [one["origin"] for one in demo["agencies"]].count("demo/sport/2") == 1
+    evidence = Path(demo["dir"]) / "sport.fork"
     assert evidence.stat().st_size == fork["evidence_bytes"]
     words = ("verify", str(evidence), "--keys", demo["dossier"], "--ledger", demo["ledger_id"])
     checked = ask(*words)
     assert (checked["verdict"], checked["origin"], checked["accused"]) == (
-        *("proven", "demo/district/1", "log key"),
+        *("proven", "demo/sport/1", "log key"),
     )
-    other = Path(demo["dir"]) / "sport"
+    other = Path(demo["dir"]) / "district"
     ask(*words[:2], "--keys", str(other), "--ledger", demo["ledger_id"])
     ask(*words[:2], "--keys", str(other), "--ledger", "00" * 32, code=1)
     (tmp_path / "x.fork").write_bytes(evidence.read_bytes()[:-1])
@@ -234,9 +235,11 @@ def test_its_pupil_has_five_years_from_three_organisations_on_one_page(demo: dic
     if not demo["years"]:
         pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
     titles = [achievement["title"] for agency in AGENCIES for achievement in read_pupil(SAMPLES)[agency]]
-    schools = [school.about.title for school in RUSSIA.schools.values()]
+    keepers = RUSSIA.schools["district"], RUSSIA.club, RUSSIA.schools["centre"]
+    schools = [school.about.title for school in keepers]
     years = [f"20{year}/{year + 1}" for year in range(22, 27)]
     assert [text for text in (*titles, *schools, *years) if text not in demo["years"]] == []
+    assert "was restored" not in demo["years"]
 
 
 def test_no_name_or_number_stands_in_any_file(demo: dict[str, Any]) -> None:
