@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import shutil
-import sqlite3
-from collections.abc import Iterator
 from dataclasses import replace
 from importlib import resources
 from pathlib import Path
 
 import pytest
 
-from ledger import crypto
-from ledger.errors import StoreError, VerificationError
+from ledger.errors import StoreError
 from node.record_store import records
-from node.record_store.datakeys import KEYS_PER_ROW, SLOT_BITS
 from node.record_store.losses import Losses
-from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
+from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
 from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
-from pledger.base.keyfile import read_key_file
-from tests.support.agencies import PASSPHRASE
 from tests.support.canaries import ERASED, KEPT, ON, certificate, found_in
+from tests.support.decrypted import opened_by
 from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
@@ -32,37 +26,6 @@ def numbers_in(data: Path, keys: Path) -> set[str]:
     files = [path for folder in (data, keys) for path in folder.rglob("*") if path.is_file()]
     parts = b"".join([*(path.read_bytes() for path in files), *opened_by(data, keys)])
     return found_in(parts, {number: number for number in (ERASED, KEPT)})
-
-
-def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
-    """Yield the plain bytes of every row that any key opens."""
-    wrapping = WrappingKeys(keys / "data.key", read_key_file(keys / "node.key", PASSPHRASE)["master"], bytes)
-    wrapping.load()
-    wraps = [key for number in range(wrapping.newest + 1) if (key := wrapping.key(number))]
-    data_keys: dict[int, bytes] = {}
-    with contextlib.closing(sqlite3.connect(data / "keys.db")) as database:
-        for row, sealed in database.execute("SELECT row_number, sealed FROM data_keys"):
-            for opened in tried(wraps, sealed):
-                slots = range(KEYS_PER_ROW)
-                data_keys |= {
-                    row << SLOT_BITS | slot: opened[8 + 32 * slot : 40 + 32 * slot] for slot in slots
-                }
-    with contextlib.closing(sqlite3.connect(data / "log.db")) as database:
-        for table in ("record", "scope", "summaries", "access_journal"):
-            for number, sealed in database.execute(f"SELECT data_key, sealed FROM {table} WHERE data_key"):
-                key = data_keys.get(number, bytes(32))
-                for opened in (*tried([key], bytes(24) + sealed), *tried([key], sealed)):
-                    yield opened
-                    if table == "record":
-                        body = records.split_body(opened)
-                        yield body.owner + body.shown
-
-
-def tried(keys: list[bytes], sealed: bytes) -> Iterator[bytes]:
-    """Yield the plain bytes for each key that opens ``sealed``."""
-    for key in keys:
-        with contextlib.suppress(VerificationError, ValueError):
-            yield crypto.unlock(key, sealed)
 
 
 def folders(school: School) -> tuple[Path, Path]:
