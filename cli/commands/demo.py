@@ -440,12 +440,14 @@ def _record_five_years(run: DemoRun) -> int:
 
 
 def _open_portfolio(run: DemoRun) -> dict[str, str]:
-    """Open the sample pupil's three slips as the family; return the page's address and the digits."""
+    """Open the sample pupil's three slips, and propose a diploma. Return the page's address and digits."""
     digits, slips = draw_digits(os.urandom), []
     for home in WORKSPACES_OF_PUPIL.values():
         with contextlib.redirect_stderr(io.StringIO()), open_session(Path(home), None) as clerk:
             slips.append(sample.open_slip(clerk, digits))
-    run.tell("her family opened its three slips")
+    with contextlib.redirect_stderr(io.StringIO()), open_session(Path("district-clerk"), None) as clerk:
+        sample.send_proposal(clerk, slips[0], digits, run.country.folder)
+    run.tell("her family opened its three slips, and sent the school a photo of a diploma")
     return {"url": sample.address_of(slips), "digits": " ".join(textwrap.wrap(digits, 4))}
 
 
@@ -625,6 +627,7 @@ def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
         f"  {portfolio['url']}",
         f"The office of {school}; the passphrase is {run.passphrase()}:",
         f"  {value['office']}",
+        "Its inbox has a diploma that this family proposes.",
         f"A list to import there: {run.country.folder / run.country.spare_sample}",
         "A slip that nobody has opened yet:",
         f"  {value['family']}",
