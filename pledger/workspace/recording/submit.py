@@ -61,6 +61,11 @@ class SubmitResult:
         return sum(len(stored.records) for stored in self.unsent)
 
     @property
+    def has_issuers_records(self) -> bool:
+        """Whether a club or an examination office has added records to the portfolios of a school."""
+        return any(record.issuer for stored in self.entries for record in stored.records)
+
+    @property
     def is_refused(self) -> bool:
         """Whether a record was refused, so that a person must correct something."""
         return bool(self.refusals)

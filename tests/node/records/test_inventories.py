@@ -14,9 +14,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from cli.terminal.saved_verdict import judge_saved
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.proofs.inventory import Conviction, LogNotes, SavedRecords, hidden_records, parse_saved
+from ledger.proofs.inventory import LogNotes, SavedRecords, hidden_records, parse_saved
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
@@ -25,41 +24,11 @@ from node.records.retention import Retention
 from node.turns import finish
 from pledger.errors import Usage
 from pledger.protocol.signed_request import Asker, ask_staff
-from tests.simulator.rereading import Tree
 from tests.support.agencies import mark
 from tests.support.memory_ledger import record
+from tests.support.saved_files import judge, save
 from tests.support.school import ANNA, SHARED, Parent, School, new_school, odd_record, opened, two_parents
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
-
-
-def hexed(value: Any) -> Any:
-    """Return an answer with bytes in hex, as pages and commands save answers."""
-    match value:
-        case bytes():
-            return value.hex()
-        case list():
-            return [hexed(item) for item in value]
-        case dict():
-            return {name: hexed(item) for name, item in value.items()}
-    return value
-
-
-def save(parent: Parent) -> bytes:
-    """Return the file that a family saves."""
-    answer = parent.ask("see", proofs=1)
-    assert isinstance(answer, dict), answer
-    return json.dumps(hexed(answer)).encode()
-
-
-def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
-    """Return the convictions that the files prove, given the node's log."""
-    school.node.replicas.publish()
-    parsed = {
-        str(at): file if isinstance(file, SavedRecords) else parse_saved(file)
-        for at, file in enumerate(files)
-    }
-    source = Tree(school.node.replicas.published.read)
-    return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None)
 
 
 def shown(school: School, fact: Record) -> SavedRecords:

@@ -1,0 +1,122 @@
+"""Decides which records of clubs and examination offices stay visible after a pupil has left the school.
+
+A club's name or the title of a contest could tell where the child lives now. The node accepts such a record,
+because a refusal would tell the club that the child has left, but shows it only to the club. The family's
+page, its saved file, links, shares and the school's staff all follow `hidden_after_leaving`:
+
+- A result stays if it was logged before the leaving was, and is dated no later than the leaving.
+- A correction, of a result or of a leaving, counts as logged with its first version, and has its own date.
+- After ``graduated``, examination results stay too.
+- A leaving that was corrected or withdrawn still hides what was logged while it stood. So a school uncovers
+  nothing by taking a leaving back, and a mistyped date hides no earlier result for ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from ledger.days import day_of
+from ledger.origin import Place
+from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.records.record import Record
+from ledger.records.rights import is_kept_by
+from ledger.schema.record_types import is_misfiled, is_withdrawal
+
+_NEVER = "9999-12-31"
+
+
+class Logged(NamedTuple):
+    """Where a record stands in the log, and the day (ISO) of its leaf."""
+
+    place: Place
+    day: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Leaving:
+    """A record that says, or once said, that the pupil has left."""
+
+    date: str
+    is_graduation: bool
+    first_logged: Place
+    """The place of the record's first version."""
+    stood: tuple[Logged, Logged] | None
+    """When the record was logged, and when it was corrected or withdrawn; None while it is live."""
+
+    def hides_result(self, result: Record, logged: Logged, first_logged: Place) -> bool:
+        if self.stood is not None and not self.stood[0].place < logged.place < self.stood[1].place:
+            return False
+        if self.is_graduation and _is_examination(result):
+            return False
+        return first_logged >= self.first_logged or _date_of(result, logged) > self.date
+
+    def covers_day(self, day: str) -> bool:
+        first, last = (self.date, _NEVER) if self.stood is None else (self.stood[0].day, self.stood[1].day)
+        return first <= day <= last
+
+
+def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> set[bytes]:
+    """Return the hashes of the issuers' records that a leaving hides, and of the issuers' accesses.
+
+    ``logged`` finds a record in the log. It is not called for a pupil who has never left.
+    """
+    leavings = list(_leavings(portfolio, logged))
+    if not leavings:
+        return set()
+
+    def is_hidden(record: Record) -> bool:
+        if _is_issuers_access(record):
+            day = day_of(record.fields["hour"] // 24).isoformat()
+            return any(leaving.covers_day(day) for leaving in leavings)
+        if record.issuer is None:
+            return False
+        own, first = logged(record), logged(_first_version(portfolio, record))
+        return any(leaving.hides_result(record, own, first.place) for leaving in leavings)
+
+    hidden = {name for name, record in portfolio_records(portfolio).known.items() if is_hidden(record)}
+    endings = (after for name, (_, after) in portfolio.ended.items() if name in hidden)
+    return hidden | {after.hash for after in endings if _is_plain_withdrawal(after)}
+
+
+def _leavings(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> Iterator[_Leaving]:
+    live = ((move, None) for move in portfolio.moves)
+    for record, after in (*live, *portfolio.ended.values()):
+        if record is not None and record.kind == "transfer":
+            yield _Leaving(
+                date=record.fields["date"],
+                is_graduation=record.fields["exit_type"] == "graduated",
+                first_logged=logged(_first_version(portfolio, record)).place,
+                stood=None if after is None else (logged(record), logged(after)),
+            )
+
+
+def _first_version(portfolio: Portfolio, record: Record) -> Record:
+    known = portfolio_records(portfolio).known
+    while (earlier := known.get(record.supersedes or b"")) is not None:
+        record = earlier
+    return record
+
+
+def _date_of(result: Record, logged: Logged) -> str:
+    """Return a result's date. For a result that has only a school year, return the latest possible day."""
+    return str(result.fields.get("date") or min(logged.day, f"{result.period[-4:]}-08-31"))
+
+
+def _is_examination(result: Record) -> bool:
+    return result.kind == "subject_result" and result.fields["result_type"].startswith("exam")
+
+
+def _is_issuers_access(record: Record) -> bool:
+    is_own_agency = record.kind == "access" and "agency" not in record.fields
+    return is_own_agency and not is_kept_by(record.pseudonym, record.fields.get("school", ""))
+
+
+def _is_plain_withdrawal(record: Record) -> bool:
+    """Return whether a record withdraws another without destroying it.
+
+    Only such a withdrawal is hidden with its result. A withdrawal as misfiled has to stay in the saved file,
+    or an older file that has the destroyed result would convict the node (`ledger.proofs.inventory`).
+    """
+    return is_withdrawal(record.fields) and not is_misfiled(record.fields)

@@ -1,0 +1,118 @@
+"""What a club or an examination office has recorded stays visible after a leaving only by one rule."""
+
+from __future__ import annotations
+
+from itertools import count
+from typing import Any
+
+import pytest
+
+from ledger.days import day_of
+from ledger.records.record import Record
+from tests.support.agencies import mark
+from tests.support.links import show
+from tests.support.memory_ledger import DAY, record
+from tests.support.saved_files import judge, save
+from tests.support.school import Parent, School
+
+EXAM = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
+
+
+class Border:
+    """Anna's school, a club and an examination office, which each log one record at a time."""
+
+    def __init__(self, school: School, parent: Parent) -> None:
+        self.school, self.parent, self._numbers = school, parent, count(200)
+        school.take(school.agency.grant("coach", unit="club", role="coach", is_issuer=True))
+        school.take(school.agency.grant("board", unit="exams", role="examiner", is_issuer=True))
+
+    def enter(self, kind: str, by: str, **fields: Any) -> Record:
+        number = next(self._numbers)
+        made = record(kind, number=number, **fields)
+        self.school.enter(made, by=by, number=number)
+        return made
+
+    def win(self, title: str, days_ago: int, **more: Any) -> Record:
+        date = day_of(DAY - days_ago).isoformat()
+        return self.enter("sport_award", "coach", issuer="club", title=title, date=date, **more)
+
+    def exam(self, subject: str) -> Record:
+        number = next(self._numbers)
+        made = mark("anna", subject, number=number, **EXAM)
+        self.school.enter(made, by="board", number=number)
+        return made
+
+    def leave(self, days_ago: int, exit_type: str = "transferred", **more: Any) -> Record:
+        date = day_of(DAY - days_ago).isoformat()
+        return self.enter("transfer", "clerk", from_org="school-1", exit_type=exit_type, date=date, **more)
+
+    def shown(self, *records: Record) -> list[Record]:
+        """Return those of the live records that the family sees. The school's clerk must see the same."""
+        seen = {item["record"] for item in self.parent.see()["records"]}
+        shown = [result for result in records if result.hash in seen]
+        assert shown == [result for result in records if self.school.reads("clerk", result)]
+        return shown
+
+
+@pytest.fixture
+def border(school: School, parent: Parent) -> Border:
+    return Border(school, parent)
+
+
+def test_a_result_stays_if_it_was_logged_before_the_leaving_and_is_dated_no_later(border: Border) -> None:
+    """A link that was made before follows the same rule."""
+    before, same_day, after = border.win("Before", 3), border.win("Same day", 2), border.win("After", 1)
+    link = show(border.school, border.parent, before, same_day, after)
+    border.leave(2)
+    backdated = border.win("Backdated", 3)
+    assert border.shown(before, same_day, after, backdated) == [before, same_day]
+    assert [item["fields"]["title"] for item in link.field("records")] == ["Before", "Same day"]
+
+
+@pytest.mark.parametrize("exit_type", ["graduated", "transferred"])
+def test_only_a_graduate_sees_later_examination_results_and_nobody_sees_later_awards(
+    border: Border, exit_type: str
+) -> None:
+    border.leave(1, exit_type)
+    exam, win = border.exam("physics"), border.win("Later", 0)
+    assert border.shown(exam, win) == ([exam] if exit_type == "graduated" else [])
+
+
+def test_a_school_uncovers_no_examination_by_calling_the_move_a_graduation(border: Border) -> None:
+    moved = border.leave(1)
+    exam = border.exam("physics")
+    border.leave(1, "graduated", supersedes=moved.hash)
+    assert border.shown(exam) == []
+
+
+def test_a_later_correction_is_shown_unless_it_is_dated_after_the_leaving(border: Border) -> None:
+    """The family then still sees the first version, marked as corrected."""
+    misspelt, misdated = border.win("Cpu", 3), border.win("League", 3)
+    border.leave(2)
+    spelt = border.win("Cup", 3, supersedes=misspelt.hash)
+    dated = border.win("League", 0, supersedes=misdated.hash)
+    assert border.shown(spelt, dated) == [spelt]
+    states = {item["record"]: item["state"] for item in border.parent.see()["records"]}
+    assert states[misdated.hash] == "corrected"
+
+
+def test_results_come_back_when_a_mistyped_leaving_is_corrected(border: Border) -> None:
+    win = border.win("Cup", 2)
+    mistyped = border.leave(3)
+    assert border.shown(win) == []
+    border.leave(1, supersedes=mistyped.hash)
+    assert border.shown(win) == [win]
+
+
+def test_saved_files_name_no_later_club_and_do_not_convict_the_node(border: Border) -> None:
+    """One file has a result that the other has only as a hash, as between files of 0.1.0 and of today."""
+    win = border.win("After", 1)
+    first = save(border.parent)
+    border.leave(2)
+    withdrawal = border.enter(
+        "sport_award", "coach", issuer="club", supersedes=win.hash, reason_code="entered_in_error"
+    )
+    second = save(border.parent)
+    assert win.owner_part.hex().encode() in first
+    assert not any(hidden.owner_part.hex().encode() in second for hidden in (win, withdrawal))
+    assert judge(border.school, first, second) == []
