@@ -96,11 +96,28 @@ class Shares:
         reader, records = _shared_records(self.access, portfolio, consent, readers, day)
         if not is_noted("shown", reader, records):
             return None
+        return self._shown_value(portfolio, consent, reader, records)
+
+    def _shown_value(
+        self, portfolio: Portfolio, consent: Record, reader: Reader, records: Sequence[Record]
+    ) -> dict[str, Any]:
+        """Return the shared records with their authors, and the shared kinds that the reader may not read."""
+        organisations, kinds = self.access.organisations, portfolio.record_schema.kinds
+        right = reader.scope.role, reader.purpose
         return {
-            "purpose": purpose,
+            "purpose": reader.purpose,
             "until": consent.fields["valid_until"],
             "records": [
-                {"kind": record.kind, "period": record.period, "fields": record.fields} for record in records
+                {
+                    "kind": record.kind,
+                    "period": record.period,
+                    "fields": record.fields,
+                    "by": organisations.value_of(record),
+                }
+                for record in records
+            ],
+            "not_for_role": [
+                name for name in consent.fields["kinds"] if name in kinds and right not in kinds[name].readers
             ],
         }
 

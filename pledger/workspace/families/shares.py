@@ -15,12 +15,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ledger.errors import LedgerError
+from ledger.codec import typed
+from ledger.errors import LedgerError, Malformed
 from ledger.records.slip import share_mark, share_of
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
+from pledger.spoken import spoken
 from pledger.workspace.store.encrypted import SealedValue
 from pledger.workspace.sync.session import Session
 
@@ -72,6 +76,43 @@ class AnsweredQuery:
     """The day of the query (ISO)."""
     ended: str = ""
     """The day on which the family ended the sharing; an empty text until the day is known."""
+    checked: str = ""
+    """The last day (ISO) on which the node was asked about the end, and answered."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SharedRecord:
+    """A record as the node of another agency shows it."""
+
+    kind: str
+    period: str
+    fields: dict[str, str | int]
+    by: Organisation | None = None
+    """The school or club that made the record. A node of 0.1.0 does not say."""
+
+    @property
+    def author(self) -> str:
+        """The name and town of the organisation that made the record, in words."""
+        if self.by is None or not self.by.title:
+            return say("not named by the agency")
+        return ", ".join(filter(None, [self.by.title, self.by.town]))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SharedRecords:
+    """The records that a family shares under a number, and its terms."""
+
+    purpose: str
+    until: str
+    records: tuple[SharedRecord, ...]
+    not_for_role: tuple[str, ...] = ()
+    """The kinds that the family shares, but that the asker's role may not read."""
+
+    @property
+    def role_note(self) -> str:
+        """The sentence that names the kinds in `not_for_role`; "" if there are none."""
+        kinds = "; ".join(spoken("title", kind) for kind in self.not_for_role)
+        return kinds and say("The family also shares records that your role may not read: {kinds}.", kinds)
 
 
 QUERIES = SealedValue("queries", list[AnsweredQuery])
@@ -80,20 +121,48 @@ QUERIES = SealedValue("queries", list[AnsweredQuery])
 def query(session: Session, number: str, agency: str) -> dict[str, Any]:
     """Return the records that a family shares under ``number``, or ``{ended}`` if the sharing has ended.
 
-    The query is noted in the workspace. Raises `ProblemAnswer` if the node refuses.
+    The query is noted in the workspace. Raises `Usage` if the number shows nothing to this agency.
     """
     share = share_of(number, session.workspace.ledger_id, agency)
-    answer = _ask(session, agency, share, "query")
+    try:
+        answer = _ask(session, agency, share, "query")
+    except ProblemAnswer as problem:
+        if problem.problem.code != "node.unreadable":
+            raise
+        raise Usage(
+            "{agency} shows nothing for this number: it was given to another agency, or the share has ended. "
+            "Ask the family",
+            agency,
+        ) from None
+    asked = AnsweredQuery(
+        agency=agency,
+        share=share.hex(),
+        ending=re.sub("[^0-9]", "", number)[-_ENDING:],
+        day=session.now().date().isoformat(),
+    )
+    queries = {earlier.share: earlier for earlier in asked_before(session)}
     if "records" in answer:
-        ending = re.sub("[^0-9]", "", number)[-_ENDING:]
-        asked = AnsweredQuery(
-            agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
-        )
-        QUERIES.write(
-            session.store,
-            [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked],
-        )
+        queries[asked.share] = asked
+    elif asked.share in queries:
+        queries[asked.share] = replace(queries[asked.share], ended=_end_day_in(answer))
+    QUERIES.write(session.store, list(queries.values()))
     return answer
+
+
+def parse_shared(answer: dict[str, Any]) -> SharedRecords:
+    """Read an answer of `query` that has records; raise `Malformed` if the node has sent anything else."""
+    rule = Sentence("the other agency's answer must have a purpose, a last day and records")
+    shared = typed(SharedRecords, answer, rule)
+    dates = (str(record.fields["date"]) for record in shared.records if "date" in record.fields)
+    for day in (shared.until, *dates):
+        _check_day(day)
+    in_order = sorted(shared.records, key=_reading_order)
+    return replace(shared, records=tuple(in_order))
+
+
+def _reading_order(record: SharedRecord) -> list[str]:
+    details = (str(record.fields.get(name, "")) for name in ("date", "subject_title", "term"))
+    return [record.kind, record.period, *details]
 
 
 def asked_before(session: Session) -> list[AnsweredQuery]:
@@ -108,10 +177,12 @@ def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerEr
     requests.
     """
     queries, faults = asked_before(session), list[LedgerError]()
+    today = session.now().date().isoformat()
     for place, asked in enumerate(queries):
         if not asked.ended:
             try:
-                queries[place] = replace(asked, ended=_fetch_end_day(session, asked))
+                answer = _ask(session, asked.agency, bytes.fromhex(asked.share), "ended")
+                queries[place] = replace(asked, ended=_end_day_in(answer), checked=today)
             except LedgerError as error:
                 faults.append(error)
     QUERIES.write(session.store, queries)
@@ -132,14 +203,19 @@ def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
         ]
     if not matches:
         raise Usage("nothing was shown here by a number that ends in {ending}", ending)
-    for ended in matches:
+    report_destroyed(session, matches)
+    return matches[0]
+
+
+def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None:
+    """Report the notes of these queries as destroyed, and forget them; raise `Usage` if one has not ended."""
+    for ended in queries:
         if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(
                 "the family still shares these records: type this command after the family has ended the "
                 "share"
             )
-    QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in matches])
-    return matches[0]
+    QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in queries])
 
 
 def only_other_agency(session: Session) -> str:
@@ -154,9 +230,18 @@ def only_other_agency(session: Session) -> str:
     return others[0]
 
 
-def _fetch_end_day(session: Session, asked: AnsweredQuery) -> str:
+def _end_day_in(answer: dict[str, Any]) -> str:
     """Return the day on which the family ended the sharing; an empty text if it has not ended."""
-    return str(_ask(session, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
+    if ended := str(answer.get("ended", "")):
+        _check_day(ended)
+    return ended
+
+
+def _check_day(text: str) -> None:
+    try:
+        datetime.date.fromisoformat(text)
+    except ValueError:
+        raise Malformed("the other agency's answer has an invalid date") from None
 
 
 def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:

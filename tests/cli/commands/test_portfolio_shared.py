@@ -2,44 +2,19 @@
 
 from __future__ import annotations
 
-import datetime
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from pledger.workspace.families.shares import QUERIES, AnsweredQuery
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
-from tests.support.family_slips import HeldSlip, slips_of
-from tests.support.rest import at_rest
-
-UNTIL = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=30)).date()
-
-
-@dataclass
-class SharingParties:
-    """A school's clerk, a clerk of another agency, and a family's opened slip."""
-
-    school: Clerk
-    sport: Clerk
-    slip: HeldSlip
+from tests.support.agencies import Nodes
+from tests.support.sharing_parties import UNTIL, SharingParties, sharing_parties
 
 
 @pytest.fixture
 def region(tmp_path: Path, nodes: Nodes) -> SharingParties:
-    agencies = found_agencies(tmp_path / "agencies", ("district", "sport"))
-    for agency in agencies.values():
-        nodes.serve(agency)
-    at_rest(nodes)
-    for agency in agencies.values():
-        grant(agency, "clerk")
-    school, sport = (clerk_of(agency, tmp_path / name) for name, agency in agencies.items())
-    school.enrol()
-    school.type("import", school.file("marks.csv", RESULTS), "--yes")
-    made = SharingParties(school, sport, slips_of(school, "7a-01")[0].open())
-    at_rest(nodes)
-    return made
+    return sharing_parties(tmp_path, nodes)
 
 
 @pytest.mark.slow

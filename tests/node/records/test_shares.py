@@ -15,7 +15,7 @@ from pledger.protocol.signed_request import (
     ask_scopes,
     format_request,
 )
-from tests.support.agencies import mark
+from tests.support.agencies import SCHOOL, mark
 from tests.support.school import opened
 from tests.support.shares import NUMBER, OTHER, TERMS, SharingLedger
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
@@ -29,7 +29,9 @@ def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(regio
     for hour in (0, 1):
         answer = clerk.ask()
         assert isinstance(answer, dict)
-        assert answer["records"] == [{"kind": "subject_result", "period": MARK.period, "fields": MARK.fields}]
+        [shown] = answer["records"]
+        assert shown.pop("by")["title"] == SCHOOL.title
+        assert shown == {"kind": "subject_result", "period": MARK.period, "fields": MARK.fields}
         seen = codec.encode(answer)
         assert not any(secret in seen for secret in (MARK.hash, MARK.pseudonym, MARK.shown_part[-16:]))
         looks = [look for look in region.parent.see()["looks"] if look["agency"] == "sport"]

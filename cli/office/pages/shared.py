@@ -1,0 +1,65 @@
+"""Shows the records that a family shares under a number, and reminds staff to destroy their notes later."""
+
+from __future__ import annotations
+
+from cli.office.parts.fields import line_of_fields
+from cli.office.web.answers import GoTo, Message, Page, PageRequest, page
+from cli.office.web.errors import describe_error
+from cli.office.web.routes import Job, Routes
+from cli.office.web.state import Office
+from ledger.errors import LedgerError
+from pledger.i18n import say
+from pledger.workspace.families.shares import QUERIES, parse_shared, query, report_destroyed
+
+routes = Routes()
+
+
+@routes.form("shared")
+def show_shared(office: Office, request: PageRequest) -> Job:
+    """Ask for the family's number and its agency. Then fetch the records, which are not stored."""
+    number, agency = request.text("digits"), request.text("agency")
+    if not (number and agency):
+        return _number_form(office, request)
+    session = yield say("Asking the server")
+    try:
+        answer = query(session, number, agency)
+        if "ended" in answer:
+            return GoTo("shared", Message(say("The family no longer shares these records."), "wait"))
+        shared = parse_shared(answer)
+    except LedgerError as error:
+        return _number_form(office, request, error)
+    rows = [
+        (record, line_of_fields(record.kind, record.fields, session.record_schema))
+        for record in shared.records
+    ]
+    return page("shared_records.html", shared=shared, rows=rows, agency=_agencies(office)[agency])
+
+
+@routes.post("shared/destroyed")
+def confirm_destroyed(office: Office, request: PageRequest) -> Job:
+    """Tell a family that has stopped sharing that the notes about its records are destroyed."""
+    session = yield say("Asking the server")
+    chosen = [asked for asked in QUERIES.read(session.store) if asked.share == request.text("share")]
+    report_destroyed(session, chosen)
+    return GoTo("shared", Message(say("The family can now see that your notes are destroyed.")))
+
+
+def _number_form(office: Office, request: PageRequest, error: LedgerError | None = None) -> Page:
+    return page(
+        "shared.html",
+        digits=request.text("digits"),
+        chosen=request.text("agency"),
+        agencies=_agencies(office),
+        queries=QUERIES.read(office.view().store),
+        error=describe_error(error) if error else None,
+        status=422 if error else 200,
+    )
+
+
+def _agencies(office: Office) -> dict[str, str]:
+    """Return the title of each agency. An agency that has left the ledger still answers for its records."""
+    return {
+        agency: roster.titles.get(agency, agency)
+        for roster in office.view().workspace.rosters()
+        for agency in roster.agencies
+    }
