@@ -144,8 +144,8 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     assert not drafted(made["centre"], "--record-schema", file, code=2).exists()
     roster = drafted(made["centre"], "--record-schema", file, "--shorten-retention")
     sign = ("roster", "sign", roster, "--dir", made["sport"].directory, "-o", tmp_path / "unseen.sig")
-    assert "(subject_result: 60 -> 7)" in say(*sign, code=2) and not (tmp_path / "unseen.sig").exists()
-    assert "subject_result is kept 7 months instead of 60" in say(*sign, "--shorten-retention")
+    assert "(subject_result: 240 -> 7)" in say(*sign, code=2) and not (tmp_path / "unseen.sig").exists()
+    assert "subject_result is kept 7 months instead of 240" in say(*sign, "--shorten-retention")
     finish(roster, signed(roster, made.values(), "--shorten-retention"), made["centre"])
     following = parse_roster(drafted(made["centre"], "--last-write-day", "2090-01-01").read_bytes())
     assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
@@ -178,7 +178,7 @@ def test_draft_show_and_sign_print_every_difference(tmp_path: Path) -> None:
     here = ("--dir", founded(tmp_path, ("district", "sport"))["district"].directory)
     record_schema, file, roster = default_schema_json(), tmp_path / "kinds.json", tmp_path / "next.json"
     record_schema["kinds"]["attendance_summary"]["readers"].append(["clerk", "admission"])
-    record_schema["kinds"]["subject_result"]["variant"]["retention_months"] = 61
+    record_schema["kinds"]["subject_result"]["variant"]["retention_months"] = 241
     file.write_text(json.dumps(record_schema))
     new = key("district's second key").public_key.hex()
     for words in (
@@ -189,7 +189,7 @@ def test_draft_show_and_sign_print_every_difference(tmp_path: Path) -> None:
         said = " ".join(say("roster", *words, *here).split())
         assert "Set a new recovery key" in said and (words[0] == "draft" or new in said)
         assert "Let clerk read attendance_summary, for the purpose admission" in said
-        assert "subject_result / variant / retention_months: 61 instead of 60" in said
+        assert "subject_result / variant / retention_months: 241 instead of 240" in said
     assert "not compared with version 1" in say("roster", "show", roster)
 
 

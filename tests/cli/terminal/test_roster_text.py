@@ -55,7 +55,7 @@ CHANGES: dict[str, tuple[Change, list[str]]] = {
         ["Let clerk write subject_result / variant, for the purpose teaching"],
     ),
     "order of readers": (lambda value: kind(value)["readers"].reverse(), ["readers (order)"]),
-    "retention": (lambda value: kind(value).update(retention_months=7), ["7 instead of 60", "destroys"]),
+    "retention": (lambda value: kind(value).update(retention_months=7), ["7 instead of 240", "destroys"]),
     "flag": (lambda value: kind(value).update(school_bound=False), ["school_bound: no instead of yes"]),
     "field": (
         lambda value: kind(value)["schema"]["properties"].update(sitting={"enum": ["first", "second"]}),

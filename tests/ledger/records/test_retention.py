@@ -67,16 +67,16 @@ def test_a_shortening_is_announced_until_it_holds_or_is_taken_back() -> None:
 @pytest.mark.parametrize(
     ("months", "variant", "expected"),
     [
-        (12, {"retention_months": 59}, (60, 59)),
-        (12, {"values": ["exam_oge"]}, (60, 12)),
-        (12, None, (60, 12)),
-        (99, {"field": "scale", "values": ["ru5"]}, (99, 60)),
+        (12, {"retention_months": 59}, (240, 59)),
+        (12, {"values": ["exam_oge"]}, (240, 12)),
+        (12, None, (240, 12)),
+        (299, {"field": "scale", "values": ["ru5"]}, (299, 240)),
     ],
 )
 def test_a_changed_variant_can_shorten_a_retention(
     months: int, variant: dict[str, Any] | None, expected: tuple[int, int]
 ) -> None:
-    """Examinations are a variant of marks, and are kept for 60 months."""
+    """Examinations are a variant of marks, and are kept for 240 months."""
     value = default_schema_json()
     kind = value["kinds"]["subject_result"]
     kind["retention_months"] = months

@@ -111,7 +111,7 @@ def test_what_comes_back_after_its_last_day_is_destroyed_at_once(local: AgencyWi
     local.take(boris)
     assert local.node.records.enter_journal(NOW_MS) is None
     local.put_back()
-    later = NOW_MS + 5 * 366 * 24 * HOUR_MS
+    later = NOW_MS + 20 * 366 * 24 * HOUR_MS
     local.node.records.enter_journal(later)
     local.take(boris, hour=later // HOUR_MS)
     assert local.node.stores.bodies.state(records_in(boris)[2].hash) == "held"

@@ -291,7 +291,7 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
     school: School, parent: Parent
 ) -> None:
     """A kill between the destruction of old records and the hourly entry would make the node a liar."""
-    before, parent.now_ms = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
+    before, parent.now_ms = save(parent), NOW_MS + 20 * 366 * MS_PER_DAY
     finish(Retention(access=school.node.records.requests.access).destroy_due(parent.now_ms // MS_PER_DAY))
     school.node.records.requests.inventories._said.clear()
     assert parse_saved(save(parent)).inventory is None
@@ -299,7 +299,7 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
 
 
 def test_what_is_past_its_last_day_convicts_nobody(school: School, parent: Parent) -> None:
-    before, later = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
+    before, later = save(parent), NOW_MS + 20 * 366 * MS_PER_DAY
     school.node.records.enter_journal(later)
     assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
     parent.now_ms = later

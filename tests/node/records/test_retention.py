@@ -68,7 +68,7 @@ def test_a_shorter_retention_is_announced_and_holds_30_days_after_the_node_saw_i
     school.restart()
     parent.now_ms += 49 * MS_PER_DAY
     last = day_of(DAY + 75).isoformat()
-    change = {"kind": "subject_result", "months_before": 60, "months_after": 1, "after": last}
+    change = {"kind": "subject_result", "months_before": 240, "months_after": 1, "after": last}
     assert parent.see()["shorter_retention"] == [change]
     assert last_day_ms(parent) == (DAY + 75) * MS_PER_DAY
     assert state_after(school, range(50, 76)) == "held"
@@ -80,7 +80,7 @@ def test_a_shorter_retention_that_is_taken_back_in_time_destroys_nothing(
 ) -> None:
     school.node.replicas.add_roster(keeping_marks(school.agency, 1))
     assert state_after(school, range(1, 31)) == "held"
-    school.node.replicas.add_roster(keeping_marks(school.agency, 60))
+    school.node.replicas.add_roster(keeping_marks(school.agency, 240))
     parent.now_ms += 30 * MS_PER_DAY
     assert parent.see()["shorter_retention"] == []
     assert state_after(school, range(31, 70)) == "held"

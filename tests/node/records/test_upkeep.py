@@ -45,7 +45,7 @@ from tests.support.virtual_network import net_of
 STEP, ENTRY = 4, 8
 """Rows in a step and in an entry; fewer than in the product, so that a small school needs many steps."""
 IN_AN_HOUR = NOW_MS + HOUR_MS
-MARKS_EXPIRED = 1830
+MARKS_EXPIRED = 7310
 """Days after which marks and looks have expired."""
 
 
@@ -495,7 +495,7 @@ def test_a_longer_retention_that_arrives_between_two_steps_holds(school: School)
     steps = upkeep(school, now_ms)
     run_until(steps, lambda: count_left() < ENTRY)
     left = count_left()
-    school.node.replicas.add_roster(keeping_marks(school.agency, 120))
+    school.node.replicas.add_roster(keeping_marks(school.agency, 300))
     finish(steps)
     assert count_left() == left > 0
 

@@ -248,10 +248,10 @@ def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: Move
 def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
     clerk: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Marks are kept for five years, enrolments longer."""
+    """Marks are kept for twenty years, enrolments longer."""
     before, expired = stored(clerk), {mark_of(clerk, "4"), mark_of(clerk, "5")}
     with lying_node():
-        clock.later(5 * 365 - 3)  # the clock began up to two days after the marks were signed
+        clock.later(20 * 365 + 1)  # the clock began up to two days after the marks were signed
         assert "last day" not in news(clerk)
         clock.later(6)
         assert stored(clerk) == before
@@ -262,7 +262,7 @@ def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
 
 def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk, clock: MovedClock) -> None:
     expired = {mark_of(clerk, "4"), mark_of(clerk, "5")}
-    clock.later(5 * 366)
+    clock.later(20 * 366)
     with lying_node(*expired) as patch:
         answers = calls_of(patch, StaffQuestions, "_destroyed")
         assert "last day is over: 2" in news(clerk)
