@@ -24,6 +24,7 @@ from node.records.news_cursor import NewsCursors
 from node.records.proposals import Proposals
 from node.records.read import RecordAccess, may_read_own
 from pledger.protocol.signed_request import (
+    WHOLE_RECORD,
     NewsQuestion,
     Word,
 )
@@ -58,7 +59,7 @@ class StaffQuestions:
                     record.hash,
                     objection.fields.get("right", ""),
                     objection.fields["date"],
-                    objection.fields.get("wrong_field", ""),
+                    _wrong_part(objection),
                 ]
                 for entry_id, (record, objection) in disputes
                 if entry_id in asked
@@ -259,3 +260,9 @@ def _end_reason(ended: Record | None) -> str:
     if ended is None:
         return MISFILED
     return str(ended.fields["reason_code"]) if is_withdrawal(ended.fields) else "corrected"
+
+
+def _wrong_part(objection: Record) -> str:
+    """Return the field that a family calls wrong, or `WHOLE_RECORD` if it wants the record removed."""
+    is_unwanted = objection.fields["reason_code"] == "unlawful"
+    return WHOLE_RECORD if is_unwanted else str(objection.fields.get("wrong_field", ""))

@@ -78,11 +78,11 @@ function done(said) {
 }
 
 // Returns the page before a wish that is not small: what exactly will be asked, and of whom.
-function sure(slip, title, pairs, text, yes, answered) {
+function sure(slip, title, pairs, text, yes, answered, more = []) {
   const where = slips.length > 1 ? [[t("Where"), schoolOf(slip)]] : [];
   return question(
     title,
-    [facts([...where, ...pairs]), paragraphs(text)],
+    [facts([...where, ...pairs]), paragraphs(text), more],
     yes,
     answered,
     t("Leave it as it is"),

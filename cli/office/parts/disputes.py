@@ -9,6 +9,7 @@ from cli.office.web.answers import in_address
 from cli.office.web.render import day, mark_text, word
 from ledger.records.record import Record
 from pledger.i18n import say
+from pledger.protocol.signed_request import WHOLE_RECORD
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.reports.view import WorkspaceView
 
@@ -30,12 +31,19 @@ class DisputedRecord:
     """The day (ISO) on which the school confirmed the record; empty without an answer."""
 
     @property
+    def is_unwanted(self) -> bool:
+        """Whether the family wants the record removed rather than corrected."""
+        return self.wrong_field == WHOLE_RECORD
+
+    @property
     def text(self) -> str:
         """The family's objection, and the school's answer."""
         text = say("The family says that this is wrong.")
         if self.right:
             text = say("The family says: {right} is right, not {value}.", self.right, self.value)
-        if self.wrong_field:
+        if self.is_unwanted:
+            text = say("The family asks you to take this record back.")
+        elif self.wrong_field:
             text = say("The family says that this is wrong: {field}.", word(self.wrong_field, "wrong_field"))
         if self.answered_on:
             text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))

@@ -12,6 +12,7 @@ from typing import Literal, TypeAlias
 
 from ledger.records.erasure import ErasureProof, SlipEvent
 from pledger.protocol.signed_request import ErasedGroup
+from ledger.records.record import Record
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 
 Verdict: TypeAlias = Literal["unchecked", "unproven", "kept", "proven", "expired"]
@@ -57,14 +58,28 @@ class HiddenRecords:
                 hidden.update((name, *reported.earlier))
         return hidden
 
+    def pupils_with_proven(self) -> set[bytes]:
+        """Return the pseudonyms of the pupils whose hidden copies this computer is going to destroy."""
+        return {reported.pseudonym for reported in self.reported.values() if reported.verdict == "proven"}
+
     def by_request(self) -> set[bytes]:
         """Return the hashes of the records that are hidden because of a signed request."""
         proven = {name for name, reported in self.reported.items() if reported.verdict == "proven"}
         return proven | self.requested
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Erased:
+    """Records of one kind and school year that the node has destroyed at the family's proven request."""
+
+    day: int
+    """The day (since 1970) on which this computer first checked the proof."""
+    kind: str
+    period: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ErasureNews:
     """The node's word on what families have had hidden or erased. It explains gaps, and hides nothing."""
 
     groups: tuple[ErasedGroup, ...] = ()
@@ -72,7 +87,7 @@ class Erased:
     """Digest of all that the answer depends on, as far as this computer can tell."""
 
 
-ERASED = SealedValue("erased_groups", Erased)
+ERASURE_NEWS = SealedValue("erasure_news", ErasureNews)
 HIDDEN = SealedValue("hidden_records", HiddenRecords)
 SETTLED = SealedTable("settled_records", bytes, bool)
 """Hash of a record that the node calls destroyed and that is not here, to whether it was destroyed here.
@@ -81,8 +96,20 @@ SHOWN_AGAIN = SealedTable("shown_again", bytes, int)
 """Record hash to the time (milliseconds since 1970) at which the node last showed the hidden record again."""
 PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...])
 """Pseudonym to the proofs that the node gave, valid or not. They stay after the copies are destroyed."""
+ERASED = SealedTable("erased", bytes, tuple[Erased, ...])
+"""Pseudonym to what the family has had erased. The notes stay after the copies are destroyed."""
 SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...])
 """Pseudonym to the further slips, ends of slips and undoing forms that staff signed here or at colleagues."""
+
+
+def note_erased(store: SealedStore, records: Iterable[Record], day: int) -> None:
+    """Note the kinds and school years of records that their families have had destroyed, each only once."""
+    changed = dict[bytes, tuple[Erased, ...]]()
+    for record in records:
+        before = changed.get(record.pseudonym) or ERASED.get(store, record.pseudonym) or ()
+        if not any((note.kind, note.period) == (record.kind, record.period) for note in before):
+            changed[record.pseudonym] = (*before, Erased(day=day, kind=record.kind, period=record.period))
+    ERASED.put(store, changed)
 
 
 def note_slip_events(store: SealedStore, events: Iterable[SlipEvent]) -> None:

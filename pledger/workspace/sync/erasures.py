@@ -42,6 +42,7 @@ from pledger.workspace.store.hidden import (
     HiddenRecords,
     Reported,
     Verdict,
+    note_erased,
 )
 from pledger.workspace.store.outbox import Outbox, OutboxEntry
 from pledger.workspace.sync.session import Session
@@ -314,11 +315,16 @@ class Erasures:
             if known or pseudonym in fetched
         }
         PROOFS.put(self.store, {pseudonym: proofs[pseudonym] for pseudonym in fetched})
-        proven = set[bytes]()
+        proven, requested = set[bytes](), list[Record]()
         for pseudonym, known in self._knowledge(proofs.keys(), trust).items():
             for proof in proofs[pseudonym]:
                 rights = proven_rights(proof, trust.ledger_id, trust.agency, trust.grantors)
-                proven |= proven_records(proof, rights, known, day_of(self.today))
+                covered = proven_records(proof, rights, known, day_of(self.today))
+                proven |= covered
+                if proof.confirmation is None:  # else staff destroyed a record about the wrong child
+                    destroyed = reports.keys() & covered
+                    requested += [copy.record for copy in known.copies if copy.record.hash in destroyed]
+        note_erased(self.store, requested, self.today)
         return {name for name, report in reports.items() if proven.issuperset((name, *report.earlier))}
 
     def _knowledge(self, pseudonyms: Set[bytes], trust: Trust) -> dict[bytes, Knowledge]:

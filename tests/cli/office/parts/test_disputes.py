@@ -178,3 +178,17 @@ def test_a_record_erased_while_its_correction_waits_is_not_shown(
     erased.set()
     correction = office.office.worker.all[int(office.url.rpartition("/")[2])]
     assert correction.result.result() is NOTHING
+
+
+def test_a_family_asks_to_have_one_record_removed_and_the_office_takes_it_back(clerk: Clerk) -> None:
+    clerk.type("append", "contest_award", "--pupil", "7a-02", *AWARD_FIELDS)
+    slip = slips_of(clerk, "7a-02")[0].open()
+    slip.ask("dispute", {"record": slip.record("contest_award"), "reason": "unlawful"})
+    clerk.type("outbox", "send")
+    with unlocked_office(clerk.home) as office:
+        office.get("classes")
+        office.follow("Show")
+        office.press("Take this record back")
+        office.press("Sign")
+    [award] = [shown for shown in slip.ask("see")["records"] if shown["kind"] == "contest_award"]
+    assert award["state"] == "withdrawn"

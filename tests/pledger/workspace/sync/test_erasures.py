@@ -31,6 +31,8 @@ from tests.support.clerks import Clerk, clerk_of, exchange, grant, live_records,
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.lying_node import lying_node
 from tests.support.moved_clock import MovedClock
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import ALENA, TIHON, open_pupil
 from tests.support.pupil_changes import at_work, refile
 
 pytestmark = pytest.mark.usefixtures("two_marks")
@@ -110,6 +112,27 @@ def test_a_node_that_says_destroyed_wipes_nothing(clerk: Clerk, colleague: Clerk
     for computer in (clerk, colleague):
         assert f"shows them again: {len(before)}" in news(computer)
         assert marks(computer) == ["4", "5"] and computer.ask("outbox", "hidden") == {"cases": []}
+
+
+@pytest.mark.slow
+def test_the_office_says_that_an_erasure_was_done_but_not_on_the_nodes_word(
+    clerk: Clerk, clock: MovedClock
+) -> None:
+    def erased(office: OfficeClient) -> list[bool]:
+        return ["erased" in office.html for name in (ALENA, TIHON) if open_pupil(office, name)]
+
+    slips_of(clerk, "7a-01")[0].open().ask("erase", MARKS)
+    clock.later(DAYS_TO_ERASE)
+    with lying_node(mark_of(clerk, "4")):
+        news(clerk)
+    news(clerk)
+    for days in (0, DAYS_HIDDEN):
+        clock.later(days)
+        news(clerk)
+        with unlocked_office(clerk.home) as office:
+            assert ("Сказкина" in office.get("classes")) == (days == 0)
+            assert erased(office) == [True, False]
+            assert ("destroyed too" in open_pupil(office, ALENA)) == (days > 0)
 
 
 @pytest.mark.slow
