@@ -26,6 +26,7 @@ from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from cli.terminal.advice import problem_text
 from pledger.drafts.cells import clean
+from pledger.drafts.names import is_called
 from pledger.drafts.rows import SECOND_NUMBER, Row
 from pledger.i18n import family_languages, say, translated
 from pledger.spoken import spoken
@@ -34,6 +35,7 @@ from pledger.workspace.model.pupil import (
     by_number,
     class_fault,
     class_text,
+    earlier_stays,
     level_of_class,
     second_number_fault,
 )
@@ -50,6 +52,7 @@ from pledger.workspace.pupils.enrolment import (
     record_enrolment,
 )
 from pledger.workspace.pupils.new_year import Step
+from pledger.workspace.pupils.stays import join_stays, joinable_stays, separate_stay
 from pledger.workspace.recording.plan import make_plan, record_plan
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.register import PupilNames
@@ -171,6 +174,29 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     draft = draft_same_child(session, pupil, other)
     rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
     return propose_draft(office, session, shown_of(pupil, title), draft, rows=rows)
+
+
+@routes.form("pupils/{pupil}/stays", pupil_in, task="move")
+def change_stays(office: Office, request: PageRequest, pupil: Pupil) -> Job:
+    """Show a pupil's earlier stays at the school, and join or separate one of them."""
+    view = office.view()
+    earlier, wrong = pupil_at(view, request.text("earlier")), pupil_at(view, request.text("separate"))
+    if earlier is not None:
+        session = yield say("Was here before")
+        join_stays(session, earlier, pupil)
+        return GoTo(path_of(pupil), Message(say("Saved.")))
+    if wrong is not None:
+        session = yield say("Was here before")
+        separate_stay(session, wrong)
+        return GoTo(path_of(pupil), Message(say("Saved.")))
+    joinable = joinable_stays(view.register.pupils, pupil)
+    return pupil_page(
+        "stays.html",
+        pupil,
+        title=say("Was here before"),
+        joined=earlier_stays(view.register.pupils, pupil),
+        joinable=sorted(joinable, key=lambda stay: (not is_called(stay.name, pupil.name), stay.name)),
+    )
 
 
 @routes.form("pupils/{pupil}/name", pupil_in)

@@ -110,6 +110,23 @@ def enrolled_by_two(pupils: Mapping[str, Pupil]) -> list[tuple[Pupil, Pupil]]:
     ]
 
 
+def earlier_stays(pupils: Mapping[str, Pupil], pupil: Pupil) -> list[Pupil]:
+    """Return the lines of a child's earlier stays at the school, the newest first.
+
+    A child who came back under the same local id is joined without a question (`Pupil.as_former`).
+    """
+    before = dict[bytes, list[Pupil]]()
+    for line in pupils.values():
+        successor = pupils.get(_FORMER.split(line.local_id)[0]) if line.is_former else None
+        if later := line.returned_as or (successor and successor.pseudonym):
+            before.setdefault(later, []).append(line)
+    stays = [pupil]
+    for stay in stays:
+        stays += before.pop(stay.pseudonym, ())
+    earlier = (stay for stay in stays if stay.left and stay.pseudonym != pupil.pseudonym)
+    return sorted(earlier, key=lambda stay: stay.left_on, reverse=True)
+
+
 class Namesakes:
     """Finds pupils by name. Local ids and the order of the words make no difference."""
 
@@ -243,6 +260,11 @@ class Pupil:
     number_version: int = 0
     """How often the second number was set. Between colleagues the higher version wins, so a line that comes
     back from 0.1.0, which drops both fields, removes nothing."""
+    returned_as: bytes = b""
+    """The pseudonym under which this pupil came back, if a person has said so. The pupil's own pseudonym says
+    that she did not. Without either, the local id decides (`earlier_stays`)."""
+    return_version: int = 0
+    """How often `returned_as` was set. It works like `number_version`."""
 
     def __post_init__(self) -> None:
         """Raise `Malformed` for an invalid local id, name or pseudonym."""
@@ -268,6 +290,11 @@ class Pupil:
         """Return a copy of the pupil with the newer second number of two lines. All computers agree."""
         version, number = max((line.number_version, line.second_number) for line in (self, other))
         return replace(self, second_number=number, number_version=version)
+
+    def with_newer_return(self, other: Pupil) -> Pupil:
+        """Return a copy of the pupil with the newer `returned_as` of two lines. All computers agree."""
+        version, pseudonym = max((line.return_version, line.returned_as) for line in (self, other))
+        return replace(self, returned_as=pseudonym, return_version=version)
 
     @property
     def class_name(self) -> str:
@@ -316,6 +343,11 @@ class Pupil:
         return self._fact("left")
 
     @property
+    def left_on(self) -> str:
+        """The day (ISO) of leaving; an empty text for a pupil who is still here."""
+        return self.left.partition(",")[0]
+
+    @property
     def leaving(self) -> Movement | None:
         """The newest live record of the pupil's leaving; None for a pupil who is still here."""
         return next((movement for movement in reversed(self.movements) if "left" in movement.facts), None)
@@ -339,7 +371,7 @@ class Pupil:
 
         The pupil came back, and the new portfolio has taken the local id.
         """
-        return replace(self, local_id=f"{self.local_id} ({self.left.partition(',')[0]})")
+        return replace(self, local_id=f"{self.local_id} ({self.left_on})")
 
     @property
     def alias_of(self) -> str:

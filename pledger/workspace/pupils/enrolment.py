@@ -329,7 +329,7 @@ class _ChildFinder:
             name=known.name,
         ).with_second_number(known.second_number)
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
-        last_day = known.left.partition(",")[0]
+        last_day = known.left_on
         if "" < row.cells.get("date", "") < last_day:
             fault = Sentence("the pupil left on {day}: give the day of the return", last_day)
             row, is_said = row._replace(faults={**row.faults, "date": fault}), False

@@ -12,7 +12,7 @@ from enum import Enum
 
 from ledger.records.rights import is_kept_by
 from ledger.schema.record_types import RecordSchema, is_achievement
-from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.model.pupil import Pupil, earlier_stays
 from pledger.workspace.reports.view import WorkspaceView
 
 MARKS = ("subject_result",)
@@ -94,7 +94,7 @@ def find_gaps(
         Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
         Reason.UNPROVEN: [kind for kind in held if kind in unproven],
         Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
-        Reason.EARLIER_STAY: held if only and earlier_stays(view, only, year) else [],
+        Reason.EARLIER_STAY: held if only and _was_here_before(view, only, year) else [],
     }
     gaps = [Gap(reason, tuple(its_kinds)) for reason, its_kinds in found.items() if its_kinds]
     if is_empty and not lacks_own_records(gaps):
@@ -122,14 +122,10 @@ def are_records_outstanding(view: WorkspaceView, pupils: Iterable[Pupil]) -> boo
     return any(enrolled - view.index.pupils_in_entries_with(kind, enrolled) for kind in kinds)
 
 
-def earlier_stays(view: WorkspaceView, pupil: Pupil, year: str = "") -> Sequence[Pupil]:
-    """Return a pupil's earlier stays at the school; with ``year``, those that ended in it or later."""
-    return [
-        other
-        for other in view.register.pupils.values()
-        if other.local_id.startswith(f"{pupil.local_id} (") and other.is_former
-        if not year or other.left >= f"{year[:4]}-09"
-    ]
+def _was_here_before(view: WorkspaceView, pupil: Pupil, year: str) -> bool:
+    """Return whether a pupil had an earlier stay at the school; with ``year``, one that lasted into it."""
+    first_day = year and f"{year[:4]}-09-01"
+    return any(stay.left_on >= first_day for stay in earlier_stays(view.register.pupils, pupil))
 
 
 def _came_from_another_school(view: WorkspaceView, pupil: Pupil, year: str) -> bool:

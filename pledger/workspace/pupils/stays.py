@@ -1,0 +1,45 @@
+"""Joins and separates the portfolios of a child who has left the school and come back.
+
+Each stay has its own portfolio (ADR 11). Only the class register says that they belong to one child. Nothing
+is signed, so the node and the slips of the first stay learn nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from pledger.errors import Usage
+from pledger.workspace.model.pupil import Pupil, earlier_stays
+from pledger.workspace.sync.session import Session
+
+
+def join_stays(session: Session, earlier: Pupil, later: Pupil) -> None:
+    """Note that a pupil who has left came back as ``later``; raise `Usage` if that cannot be."""
+    pupils = session.register.pupils
+    if earlier not in joinable_stays(pupils, later):
+        raise Usage("choose a pupil who had left before {name} was enrolled", later.name)
+    _store(session, earlier, later.pseudonym)
+
+
+def separate_stay(session: Session, earlier: Pupil) -> None:
+    """Note that a pupil who has left is not the child to whom the class register had joined her."""
+    _store(session, earlier, earlier.pseudonym)
+
+
+def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
+    """Return the pupils who had left when ``later`` was first enrolled, and are not joined to her yet."""
+    first_day = later.first_enrolment.day if later.first_enrolment else ""
+    taken = {pupil.pseudonym for pupil in (later, *earlier_stays(pupils, later))}
+    return [
+        pupil for pupil in pupils.values() if "" < pupil.left_on <= first_day and pupil.pseudonym not in taken
+    ]
+
+
+def _store(session: Session, earlier: Pupil, returned_as: bytes) -> None:
+    settled = session.settled.with_pupil(earlier.pseudonym)
+    if settled is None or not settled.left:
+        raise Usage("the leaving of {name} has not reached the server yet: send it first", earlier.name)
+    session.save_pupils(
+        [replace(settled, returned_as=returned_as, return_version=settled.return_version + 1)]
+    )

@@ -1,0 +1,69 @@
+"""The office shows the earlier years of a child who came back. Only the class register joins the stays."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from pledger.errors import Usage
+from pledger.workspace.colleagues.exchange import take_missing
+from pledger.workspace.colleagues.file import ColleagueFile
+from pledger.workspace.model.pupil import earlier_stays
+from pledger.workspace.pupils.stays import join_stays, separate_stay
+from tests.support.clerks import ROSTER, Clerk, exchange
+from tests.support.office_client import unlocked_office
+from tests.support.pupil_changes import at_work
+
+pytestmark = pytest.mark.usefixtures("two_marks")
+
+
+def leave_and_return(clerk: Clerk, local_id: str) -> None:
+    """Let the first pupil leave, and enrol her again under a number."""
+    clerk.type("append", "transfer", "--pupil", "7a-01", "exit_type=transferred", "date=2025-01-10")
+    name = "Сказкина Алёна" if local_id == "7a-01" else "Былинина Алёна"
+    clerk.enrol(roster=f"{ROSTER.splitlines()[0]}\n{local_id};{name};basic;8;re_entry;2025-09-01;8а\n")
+
+
+def stays(clerk: Clerk, local_id: str) -> list[str]:
+    pupils = clerk.register().pupils
+    return [stay.left_on for stay in earlier_stays(pupils, pupils[local_id])]
+
+
+def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_stays_are_separated(
+    clerk: Clerk,
+) -> None:
+    leave_and_return(clerk, "7a-01")
+    signed = len(clerk.entries())
+    with unlocked_office(clerk.home) as office:
+        assert "Алгебра 5" in office.press("Find", typed="7a-01")
+        own = office.url.split("/", 4)[-1]
+        assert "Сказкина" in office.follow("5") and office.status == 200
+        office.get(f"{own}/stays")
+        assert "Алгебра" not in office.press("This is another child")
+        office.follow("Find the earlier stay")
+        [_, earlier] = office.page.labels["Which of the pupils who have left is this child?"].options.values()
+        assert "Алгебра 5" in office.press("Join the two stays", earlier=earlier)
+    assert len(clerk.entries()) == signed
+
+
+def test_a_joining_and_its_undoing_reach_colleagues_and_outlast_older_lines(
+    clerk: Clerk, colleague: Clerk
+) -> None:
+    """A line without the joining comes from 0.1.0 or an old backup. A teacher's line changes nothing."""
+    leave_and_return(clerk, "8a-01")
+    before = clerk.register().pupils
+    with at_work(clerk) as session:
+        with pytest.raises(Usage):
+            join_stays(session, before["7a-02"], before["8a-01"])
+        join_stays(session, before["7a-01"], before["8a-01"])
+        take_missing(session, ColleagueFile(pupils=(before["7a-01"],)), is_own=True)
+        forged = replace(before["7a-01"], returned_as=before["7a-02"].pseudonym, return_version=9)
+        take_missing(session, ColleagueFile(pupils=(forged,), pupils_use="fill"))
+    exchange(clerk, colleague)
+    assert stays(clerk, "8a-01") == stays(colleague, "8a-01") == ["2025-01-10"]
+    with at_work(colleague) as session:
+        separate_stay(session, before["7a-01"])
+    exchange(clerk, colleague)
+    exchange(colleague, clerk)
+    assert stays(clerk, "8a-01") == stays(colleague, "8a-01") == []
