@@ -1,9 +1,10 @@
-"""Moves the clocks of a served node, of the staff's computers and of the families together."""
+"""Moves the clocks of served nodes, of the staff's computers and of the families together."""
 
 from __future__ import annotations
 
 import datetime
 import time
+from contextlib import ExitStack
 
 import pytest
 
@@ -20,8 +21,8 @@ DAY_S = 24 * HOUR_S
 class MovedClock:
     """The real time plus an offset. The clock begins at the next noon, so that no test spans midnight."""
 
-    def __init__(self, patch: pytest.MonkeyPatch, agency: Agency, nodes: Nodes) -> None:
-        self._agency = agency
+    def __init__(self, patch: pytest.MonkeyPatch, agency: Agency, nodes: Nodes, *others: Agency) -> None:
+        self._agencies = (agency, *others)
         self._nodes = nodes
         self._offset_s = 0
         time_ns, time_s, now = time.time_ns, time.time, options.now
@@ -42,10 +43,20 @@ class MovedClock:
         assert days >= 0
         self.later(days)
 
-    def _advance(self, *steps_s: int) -> None:
-        """Let the node do its hourly work after each step, and serve it again."""
-        with stopped_node(self._agency, self._nodes) as node:
+    def go_years_on(self, day: datetime.date) -> None:
+        """Go to a much later day, with all destroyed that has expired by then, as if the nodes had run."""
+        days = (day - datetime.datetime.fromtimestamp(time.time(), datetime.UTC).date()).days
+        self._advance(2 * HOUR_S, days * DAY_S - 2 * HOUR_S, is_caught_up=True)
+
+    def _advance(self, *steps_s: int, is_caught_up: bool = False) -> None:
+        """Let the nodes do their hourly work after each step, and serve them again."""
+        with ExitStack() as stack:
+            stopped = [stack.enter_context(stopped_node(agency, self._nodes)) for agency in self._agencies]
             for seconds in steps_s:
                 self._offset_s += seconds
-                node.records.enter_journal(time.time_ns() // 10**6)
-        self._nodes.serve(self._agency)
+                for node in stopped:
+                    if is_caught_up:  # else the schedule of retention advances by one day
+                        node.stores.bodies.note_retention("schedule", 0, int(time.time()) // DAY_S)
+                    node.records.enter_journal(time.time_ns() // 10**6)
+        for agency in self._agencies:
+            self._nodes.serve(agency)
