@@ -24,8 +24,8 @@ _PLAIN = {
         "You see only what your organisation has recorded, not the school's records."
     ),
     Reason.NOT_HERE: Sentence(
-        "Not all of the school's records are on this computer yet, so some may be missing here. A colleague "
-        "who has them can send them to you."
+        "Not all of the school's records are on this computer yet, so some may be missing here. They come "
+        "from your colleagues or from the server while the office is open."
     ),
     Reason.FORMER_SCHOOL: Sentence(
         "Earlier records stay at the pupil's former school. The family can bring them in a file."

@@ -24,7 +24,7 @@ from pledger.i18n import say
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import LAST_BACKUP, make_backup
 from pledger.workspace.catch_up import catch_up
-from pledger.workspace.colleagues.gaps import queue_pupils
+from pledger.workspace.colleagues.completeness import queue_pupils
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.missing import MISSING, NAMES_ONLY
 

@@ -1,4 +1,4 @@
-"""Carries a scan from the form in which it was chosen to the signature, and tells pictures from other files."""
+"""Carries a scan from its form to the signature, and tells pictures from other files."""
 
 from __future__ import annotations
 

@@ -28,9 +28,9 @@ from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_receipt
 from pledger.protocol.recovery import RecordOrigin, ask_copies, ask_origin
 from pledger.protocol.submission import Submission
+from pledger.workspace.colleagues.completeness import compare_with_node
 from pledger.workspace.colleagues.exchange import check_entry, take_missing
 from pledger.workspace.colleagues.file import ColleagueFile
-from pledger.workspace.colleagues.gaps import find_gaps, is_unknown_action
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.missing import MISSING, MissingRecords
 from pledger.workspace.store.outbox import OutboxEntry
@@ -114,12 +114,12 @@ def recover_records(session: Session) -> LedgerError | None:
         return None
     fetched, error = _Round(session=session), None
     try:
-        find_gaps(session)
+        compare_with_node(session)
         _fetch_queued(fetched)
     except (Unreachable, ProblemAnswer, Malformed, VerificationError) as caught:
         error = caught
     fetched.store()
-    is_too_old = isinstance(error, ProblemAnswer) and is_unknown_action(error)
+    is_too_old = isinstance(error, ProblemAnswer) and error.is_unknown_action
     missing = MISSING.read(session.store)
     missing = replace(
         missing,

@@ -6,7 +6,7 @@ recorded, so nothing may say "none" without asking `find_gaps`. The node is not 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum
 
@@ -90,7 +90,7 @@ def find_gaps(
         Reason.NO_RIGHTS: [kind for kind in kinds if kind not in held],
         Reason.ONLY_OWN: own_only,
         Reason.ONLY_ISSUERS: readable if guests else [],
-        Reason.NOT_HERE: readable if not is_from_node and are_records_outstanding(view, kept) else [],
+        Reason.NOT_HERE: readable if not is_from_node and _are_outstanding(view, kept) else [],
         Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
         Reason.UNPROVEN: [kind for kind in held if kind in unproven],
         Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
@@ -109,12 +109,15 @@ def lacks_own_records(gaps: Iterable[Gap]) -> bool:
     )
 
 
-def are_records_outstanding(view: WorkspaceView, pupils: Iterable[Pupil]) -> bool:
+def _are_outstanding(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
     """Return whether this computer has a pupil's name, but not all of the school's records about her.
 
-    Records come in the order of signing or all at once, so the first records stand for the rest. A key that
-    may read none of them can tell only whether a colleague has ever sent anything.
+    That is so while the node has yet to send them. From colleagues, records come in the order of signing, so
+    the first records stand for the rest. A key that may read none of these can tell only whether a colleague
+    has ever sent anything.
     """
+    if any(map(view.is_still_to_fetch, pupils)):
+        return True
     enrolled = {pupil.pseudonym for pupil in pupils if pupil.is_enrolled}
     kinds = [kind for kind in _FIRST_KINDS if view.may_read(kind)]
     if not kinds:

@@ -21,7 +21,6 @@ from ledger.records.rights import may_hold, may_write, may_write_kind
 from ledger.schema.record_types import Kind, RecordSchema, applied_kind
 from ledger.schema.vocabulary import Scope
 from pledger.imports.questions import KINDS, MARKS
-from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.folder import Settings
 
@@ -66,16 +65,15 @@ class Offers:
         self,
         settings: Settings,
         record_schema: RecordSchema,
-        rights: Sequence[StaffKey],
+        scopes: Sequence[Scope],
         pupils: Collection[Pupil],
         has_marks: Callable[[], bool],
     ) -> None:
-        """Find the sort of organisation. Until the node has named the ``rights``, any role is assumed."""
+        """Find the sort of organisation. Until the node has named the ``scopes``, any role is assumed."""
         self._unit, self._kinds = settings.unit, record_schema.kinds
-        granted = [(right.role, right.kinds) for right in rights]
-        self._scopes = [
-            Scope(role=role, unit=settings.unit, kinds=kinds, is_issuer=settings.is_issuer)
-            for role, kinds in granted or [(role, tuple(self._kinds)) for role in record_schema.roles]
+        self._scopes = scopes or [
+            Scope(role=role, unit=settings.unit, kinds=tuple(self._kinds), is_issuer=settings.is_issuer)
+            for role in record_schema.roles
         ]
         levels = {pupil.level for pupil in pupils if pupil.school == settings.unit}
         self.sort: Sort = "school"

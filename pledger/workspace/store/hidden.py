@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from ledger.records.erasure import ErasureProof, SlipEvent
-from pledger.protocol.signed_request import ErasedGroup
 from ledger.records.record import Record
+from pledger.protocol.signed_request import ErasedGroup
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 
 Verdict: TypeAlias = Literal["unchecked", "unproven", "kept", "proven", "expired"]

@@ -31,8 +31,6 @@ class Desk:
 
 
 DESK = SealedValue("desk", Desk)
-_WITHOUT_DESK = {"node.malformed": Desk(state="old_node"), "node.unreadable": Desk(state="no_right")}
-"""What a refusal means. A node of release 0.1.0 calls an unknown action malformed."""
 
 
 def fetch_desk(session: Session) -> DeskReport | None:
@@ -45,9 +43,9 @@ def fetch_desk(session: Session) -> DeskReport | None:
     try:
         answer = session.ask(partial(ask_staff, "proposals", school), LOOK_TIMEOUT_S)
     except ProblemAnswer as refusal:
-        if refusal.problem.code not in _WITHOUT_DESK:
+        if not refusal.is_unknown_action and refusal.problem.code != "node.unreadable":
             raise
-        DESK.refresh(session.store, _WITHOUT_DESK[refusal.problem.code])
+        DESK.refresh(session.store, Desk(state="old_node" if refusal.is_unknown_action else "no_right"))
         return None
     report = codec.typed(DeskReport, answer, "proposals")
     if not report.desk:

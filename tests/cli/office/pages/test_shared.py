@@ -1,4 +1,4 @@
-"""The new school's office takes a family's number, shows the records in words, and hears when sharing ends."""
+"""The new school takes a family's number, shows the records in words, and hears when sharing ends."""
 
 from __future__ import annotations
 

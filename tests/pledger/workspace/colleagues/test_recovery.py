@@ -23,9 +23,9 @@ from pledger.protocol.recovery import ask_copies, ask_latest, ask_origin
 from pledger.workspace.backup.save import count_unsaved_names
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues import recovery
+from pledger.workspace.colleagues.completeness import queue_pupils
 from pledger.workspace.colleagues.exchange import add_file
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
-from pledger.workspace.colleagues.gaps import queue_pupils
 from pledger.workspace.colleagues.reading_rights import reading_rights
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.missing import MISSING, MissingRecords

@@ -23,7 +23,7 @@ from pledger.workspace.sync.session import Session
 
 
 def note_register_from(session: Session, giver: bytes, pseudonyms: Iterable[bytes]) -> None:
-    """Note that some pupils came from a colleague's key or from a `BACKUP`, for `find_gaps`."""
+    """Note that some pupils came from a colleague's key or from a `BACKUP`, for `compare_with_node`."""
     if pupils := _fetchable(session, pseudonyms):
         missing = MISSING.read(session.store)
         MISSING.write(
@@ -40,7 +40,7 @@ def queue_pupils(session: Session, pseudonyms: Iterable[bytes]) -> None:
     )
 
 
-def find_gaps(session: Session) -> None:
+def compare_with_node(session: Session) -> None:
     """Queue the unchecked pupils if records are missing, and otherwise forget them.
 
     Without rights nothing changes. Raises as `Session.ask` does.
@@ -56,15 +56,10 @@ def find_gaps(session: Session) -> None:
     MISSING.write(session.store, replace(missing, unchecked=frozenset(), givers=frozenset(), queued=queued))
 
 
-def find_gaps_if_online(session: Session) -> None:
-    """Run `find_gaps`. After a failure the pupils stay unchecked, and `catch_up` reports the error."""
+def compare_if_online(session: Session) -> None:
+    """Run `compare_with_node`. If it fails, the pupils stay unchecked, and `catch_up` reports why."""
     with suppress(Unreachable, ProblemAnswer, Malformed, VerificationError):
-        find_gaps(session)
-
-
-def is_unknown_action(answer: ProblemAnswer) -> bool:
-    """Return whether a node does not know an action. Release 0.1.0 has no code of its own for that."""
-    return answer.problem.code == "node.malformed"
+        compare_with_node(session)
 
 
 def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
@@ -75,7 +70,7 @@ def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
     try:
         latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)
     except ProblemAnswer as answer:
-        if is_unknown_action(answer):
+        if answer.is_unknown_action:
             return False
         raise
     return any(
