@@ -23,6 +23,7 @@ from cli.terminal.plans import SigningOptions
 from cli.terminal.prompts import with_session
 from ledger.schema.record_types import school_year
 from pledger.drafts.cells import clean
+from pledger.drafts.curricula import question_about
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.imports.reader import read_bytes
@@ -90,7 +91,7 @@ def save_command(
 
 def _confirm_new_subjects(lists: SchoolLists, subjects: Sequence[str]) -> None:
     for subject in filter(lists.is_new_subject, subjects):
-        output.remark(translated(lists.known_subjects.question(subject)))
+        output.remark(translated(question_about(subject, lists.subjects)))
         if not (output.is_attended() and output.ask_yes(say("Use «{subject}» as a new subject?", subject))):
             raise Usage("nothing was saved: correct the subject, or add it first with pledger subjects --add")
 

@@ -280,7 +280,7 @@ def _run_clerk(home: str, path: str, entry_records: str) -> None:
     output.show = lambda value, *parts: answer.update(value)
     os.environ["PLEDGER_PASSPHRASE"] = PASSPHRASE
     codes = {line.split(";")[3] for line in Path(path).read_text(encoding="utf-8").splitlines()[1:]}
-    subjects = [f"--set=subject_title:{code}={code}" for code in codes]
+    subjects = [f"--set=subject_title:{code}={code}" for code in codes] + ["--set=wording=yes"]
     before_s = time.process_time()
     exit_code = import_command.main([path, "--home", home, "--yes", *subjects], standalone_mode=False)
     answer["processor_s"] = time.process_time() - before_s

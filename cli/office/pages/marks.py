@@ -238,7 +238,7 @@ def choose_kind(office: Office, request: PageRequest) -> Answer:
 def add_achievement(office: Office, request: PageRequest) -> Job:
     """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
     view, kind = office.view(), request.text("kind")
-    if kind not in achievement_kinds(view, ""):
+    if kind not in achievement_kinds(view):
         return NOT_OFFERED if kind in view.record_schema.kinds else NOTHING
     ticked, typed = set(" ".join(request.texts("chosen")).split()), typed_in(request)
     pupils = in_order(

@@ -6,6 +6,7 @@ from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from pledger.drafts.cells import clean
+from pledger.drafts.curricula import question_about, similar_subject
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.workspace.recording.subjects import add_marks, add_subject, remove_from_list
@@ -26,7 +27,7 @@ def ask_about_subject(office: Office, request: PageRequest, action: str, field: 
     subject = next(filter(lists.is_new_subject, unconfirmed), "")
     if not subject:
         return None
-    similar = lists.known_subjects.similar(subject)
+    similar = similar_subject(subject, lists.subjects)
     return page(
         "new_subject.html",
         action=action,
@@ -37,7 +38,7 @@ def ask_about_subject(office: Office, request: PageRequest, action: str, field: 
             for text in request.texts(name)
         ],
         field=field,
-        question=lists.known_subjects.question(subject),
+        question=question_about(subject, lists.subjects),
         subject=subject,
         similar=similar,
         as_typed="\n".join(lines),
@@ -68,7 +69,7 @@ def show_lists(office: Office, request: PageRequest) -> Answer:
 def change_lists(office: Office, request: PageRequest) -> Job:
     """Add a subject or some marks, or remove a single text."""
     typed = clean(request.text("subject"))
-    is_like_another = bool(office.view().lists.known_subjects.similar(typed))
+    is_like_another = bool(similar_subject(typed, office.view().lists.subjects))
     if is_like_another and (question := ask_about_subject(office, request, "subjects", "subject")):
         return question
     session = yield say("Saving the list")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ledger.schema.line import line_key, line_problem
 from pledger.drafts.cells import clean
+from pledger.drafts.curricula import similar_subject
 from pledger.drafts.wording import NameFinder, review_line
 from pledger.errors import Usage
 from pledger.workspace.store.subjects import DECISIONS, ListName, decide, read_lists
@@ -21,7 +22,7 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
     text = _checked(session, "subject_title", typed)
     lists = read_lists(session.store)
     listed = lists.subject(text)
-    if not is_apart and lists.is_new_subject(text) and (similar := lists.known_subjects.similar(text)):
+    if not is_apart and lists.is_new_subject(text) and (similar := similar_subject(text, lists.subjects)):
         raise Usage("did you mean «{similar}»? To add «{subject}» as it is, use --apart", similar, text)
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as «{name}»", listed)

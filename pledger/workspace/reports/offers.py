@@ -34,6 +34,7 @@ Task: TypeAlias = Literal[
     "act_for_family",
     "answer_family",
     "give_marks",
+    "give_names",
     "import",
     "confirm",
     "terms",
@@ -89,6 +90,8 @@ class Offers:
                 return any(self.may_write(kind) for kind in KINDS)
             case "confirm":
                 return self._keeps(school)
+            case "give_names":  # not a matter for the node: whoever keeps the class register decides
+                return self.includes("move", school)
             case "terms":
                 return self.sort == "school" and self._keeps(school)
             case "report_cards":

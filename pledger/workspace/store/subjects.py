@@ -19,11 +19,10 @@ from ledger.codec import Natural
 from ledger.schema.line import line_key, line_problem
 from ledger.schema.record_types import OWN_SCALE, Kind
 from ledger.sentence import Sentence
-from pledger.drafts.curricula import curricula
+from pledger.drafts.curricula import curricula, is_in_curriculum
 from pledger.drafts.names import sort_key
 from pledger.drafts.values import listed_mark
 from pledger.drafts.wording import Finding
-from pledger.imports.subjects import Subjects
 from pledger.workspace.store.encrypted import NewestAnswers, SealedStore
 
 ListName: TypeAlias = Literal["subject_title", "value"]
@@ -43,11 +42,6 @@ class SchoolLists:
     marks: tuple[str, ...] = ()
 
     @property
-    def known_subjects(self) -> Subjects:
-        """The listed subjects together with those of the curricula."""
-        return _known_subjects(self.subjects)
-
-    @property
     def sorted_subjects(self) -> list[str]:
         """The subjects in alphabetical order."""
         return sorted(self.subjects, key=sort_key)
@@ -61,7 +55,7 @@ class SchoolLists:
 
     def is_new_subject(self, text: str) -> bool:
         """Return whether a person has to confirm a subject, because it may be a typing error."""
-        return not self.subject(text) and self.known_subjects.is_new(text)
+        return not self.subject(text) and not is_in_curriculum(text)
 
     def own_mark(self, text: str) -> str:
         """Return the listed mark that a text is, in any letter case; "" if there is none."""
@@ -137,9 +131,6 @@ def note_subjects(store: SealedStore, records: Iterable[Mapping[str, Any]], now_
 def note_decisions(store: SealedStore, decisions: Decisions) -> None:
     """Store decisions about the lists, durably. Older decisions and texts that are no lines are ignored."""
     DECISIONS.merge(store, {key: decision for key, decision in decisions.items() if not line_problem(key[1])})
-
-
-_known_subjects = lru_cache(maxsize=4)(Subjects)
 
 
 @lru_cache(maxsize=4096)

@@ -1,0 +1,37 @@
+"""Gives a club or an examination office the name of a single pupil."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from cli.office.pages.pupils import pupil_in, pupil_page
+from cli.office.web.answers import Download, PageRequest
+from cli.office.web.errors import describe_error
+from cli.office.web.routes import NOT_OFFERED, Job, Routes
+from cli.office.web.state import Office
+from ledger.errors import Malformed
+from pledger.i18n import say
+from pledger.workspace.colleagues.exchange import names_of
+from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.reports.export import hand_out
+
+routes = Routes()
+
+
+@routes.form("pupils/{pupil}/club", pupil_in, task="give_names")
+def save_name(office: Office, request: PageRequest, pupil: Pupil) -> Job:
+    """Ask which club is meant, then save a file for it. The name of the file names no pupil."""
+    if not pupil.is_here:
+        return NOT_OFFERED
+    form = partial(
+        pupil_page, "club.html", pupil, title=say("Give the name to a club"), typed=request.text("club")
+    )
+    if not request.text("club"):
+        return form()
+    session = yield say("Encrypting the file")
+    try:
+        file = names_of(session, request.digits("club"), [pupil])
+    except Malformed as error:
+        return form(error=describe_error(error), status=422)
+    name = f"name-{session.workspace.settings.unit}-{office.now().astimezone():%Y-%m-%d-%H%M%S}.pledger"
+    return Download(name=name, data=hand_out(session, file, name))
