@@ -296,6 +296,19 @@ class OfficeClient:
             fields += [(key, text) for text in ([said] if isinstance(said, str) else said or ())]
         return self._go("POST", urljoin(self.url, form.action), fields, files)
 
+    def submit(self, path: str, button: str) -> str:
+        """Press a button of the form that goes to a path, and fill in nothing; return the next page."""
+        forms = (form for form in self.page.forms if form.action.endswith(f"/{path}"))
+        form, name, value = next(
+            (form, name, value)
+            for form in forms
+            for text, name, value in form.buttons
+            if button in (text, value)
+        )
+        return self._go(
+            "POST", urljoin(self.url, form.action), [*form.fields, *([(name, value)] if name else [])]
+        )
+
     def press_and_leave(self, button: str, after_s: float) -> None:
         """Press a button, and close the tab before the answer is there."""
         with contextlib.suppress(TimeoutError):

@@ -94,8 +94,7 @@ def walk(office: OfficeClient) -> Iterator[tuple[str, str]]:
             return
         office.html, office.url, path, button = (links or buttons).popleft()
         if button:
-            office.page.forms.sort(key=lambda form: not form.action.endswith(path))
-            office.press(button)
+            office.submit(path, button)
         else:
             office.get(path)
         yield path, button
