@@ -30,12 +30,12 @@ from pledger.i18n import say
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import (
     KEY_FILE,
+    REQUEST_FILE,
     WorkspaceFolder,
     connect_workspace,
     open_workspace,
 )
 from pledger.workspace.sync.joining import (
-    REQUEST_FILE,
     CheckedNode,
     ask_for_rights,
     checked_node,

@@ -20,7 +20,7 @@ from node.directory.config import Config, load_config
 from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.base import system
 from pledger.i18n import say, translated
-from pledger.workspace.sync.joining import kept_request
+from pledger.workspace.store.folder import kept_request
 
 
 def agency_status(

@@ -38,7 +38,8 @@ from pledger.protocol.join_request import (
     recovery_code,
     sign_join_request,
 )
-from pledger.workspace.sync.joining import REQUEST_FILE, current_request
+from pledger.workspace.store.folder import REQUEST_FILE
+from pledger.workspace.sync.joining import current_request
 from pledger.workspace.sync.places import read_cards
 
 

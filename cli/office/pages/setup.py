@@ -18,6 +18,7 @@ from pledger.i18n import say, translated
 from pledger.protocol.invitation import parse_invitation
 from pledger.workspace.store.folder import (
     connect_workspace,
+    kept_request,
     open_workspace,
     put_aside,
 )
@@ -27,7 +28,6 @@ from pledger.workspace.sync.joining import (
     checked_node,
     invitation_for,
     invited_unit,
-    kept_request,
     make_joined_workspace,
 )
 from pledger.workspace.sync.school_name import fetch_missing_name

@@ -17,43 +17,41 @@ from typing import Literal
 
 from ledger.crypto import SigningKey, is_signature
 from ledger.days import day_number
-from ledger.errors import Malformed, MissingData, VerificationError
+from ledger.errors import MissingData, VerificationError
 from ledger.governance.events import Grant, Revoke, parse_governance
 from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.log.leaf import own_violations, parse_leaf
 from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
-from pledger.base.files import read_file, replace_file
+from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
 from pledger.protocol.join_request import (
-    JOIN_BYTES_MAX,
     Applicant,
     JoinRequest,
     NewStaff,
-    parse_join_request,
     post_join_request,
     sign_join_request,
 )
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.procedures import fetch_key_receipt
 from pledger.workspace.store.folder import (
+    REQUEST_FILE,
     Settings,
     Target,
     WorkspaceFolder,
     check_unit,
     connect_workspace,
+    kept_request,
     make_workspace,
 )
 from pledger.workspace.sync.checked_log import Warn, state_at_node
 from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
 from pledger.workspace.sync.public_log import ask_agency
-
-REQUEST_FILE = "join.request"
 
 Standing = Literal["unknown", "granted", "revoked"]
 """What the log says about a staff key. A grant may have ended."""
@@ -226,11 +224,3 @@ def current_request(
     request = sign_join_request(applicant, rosters, unlock(), day_number(today))
     replace_file(folder / REQUEST_FILE, request.raw)
     return request
-
-
-def kept_request(folder: Path) -> JoinRequest | None:
-    """Return the request that is kept in a folder; None if there is none, or if it is damaged."""
-    if (folder / REQUEST_FILE).is_file():
-        with suppress(Malformed, VerificationError):
-            return parse_join_request(read_file(folder / REQUEST_FILE, bytes_max=JOIN_BYTES_MAX))
-    return None

@@ -24,7 +24,8 @@ from pledger.workspace.colleagues.exchange import (
 )
 from pledger.workspace.colleagues.file import seal_signed
 from pledger.workspace.colleagues.greetings import Terms
-from pledger.workspace.sync.joining import ask_for_rights, kept_request
+from pledger.workspace.store.folder import kept_request
+from pledger.workspace.sync.joining import ask_for_rights
 from tests.support.clerks import AWARD_FIELDS, Clerk, clerk_of, give_names, grant, live_records
 from tests.support.pupil_changes import at_work
 
