@@ -29,6 +29,7 @@ from pledger.workspace.families.proposals import (
     sign_proposal,
     tell_recorded,
 )
+from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store import scans
 from pledger.workspace.sync.desk import DESK, fetch_desk, set_desk
@@ -103,7 +104,7 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
         form=path,
         typed={**{FIELD + name: text for name, text in typed.items()}, "kind": kind, "seen": "1"},
         photo=f"{path}/photo",
-        sign_with=partial(_sign, received),
+        sign_with=partial(_sign, received, received.pupil),
     )
     return propose_draft(office, session, shown, draft)
 
@@ -153,10 +154,11 @@ def _review_page(
     )
 
 
-def _sign(received: ReceivedProposal, session: Session, sign: Callable[[Session], SubmitResult]) -> GoTo:
+def _sign(
+    received: ReceivedProposal, pupil: Pupil, session: Session, sign: Callable[[Session], SubmitResult]
+) -> GoTo:
     """Sign a proposal, and say whether its family knows."""
     result, answer = sign_proposal(session, received, sign)
-    assert received.pupil is not None, "a proposal without a pupil is not signed"
     if result.is_refused or result.waiting:
         return GoTo("signed", result_message(result, ""))
     if answer == "told":
@@ -170,7 +172,7 @@ def _sign(received: ReceivedProposal, session: Session, sign: Callable[[Session]
         text = say(
             "It is recorded, but the proposal could not be answered. Open the inbox later to finish that."
         )
-    return GoTo(path_of(received.pupil), Message(text, "wait"))
+    return GoTo(path_of(pupil), Message(text, "wait"))
 
 
 @routes.post(PAGE + "/{inbox}/{place}/recorded", _proposal_in)
