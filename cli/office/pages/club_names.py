@@ -10,7 +10,10 @@ from cli.office.web.errors import describe_error
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
 from ledger.errors import Malformed
+from pledger.errors import Usage
 from pledger.i18n import say
+from pledger.protocol.check_code import parse_code
+from pledger.workspace.colleagues.clubs import find_club_key, sender_code
 from pledger.workspace.colleagues.exchange import names_of
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.reports.export import hand_out
@@ -23,15 +26,14 @@ def save_name(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask which club is meant, then save a file for it. The name of the file names no pupil."""
     if not pupil.is_here:
         return NOT_OFFERED
-    form = partial(
-        pupil_page, "club.html", pupil, title=say("Give the name to a club"), typed=request.text("club")
-    )
+    title, sender = say("Give the name to a club"), sender_code(office.view().own_key)
+    form = partial(pupil_page, "club.html", pupil, title=title, sender=sender, typed=request.text("club"))
     if not request.text("club"):
         return form()
     session = yield say("Encrypting the file")
     try:
-        file = names_of(session, request.digits("club"), [pupil])
-    except Malformed as error:
+        file = names_of(session, find_club_key(session, parse_code(request.text("club"))), [pupil])
+    except (Usage, Malformed) as error:
         return form(error=describe_error(error), status=422)
     name = f"name-{session.workspace.settings.unit}-{office.now().astimezone():%Y-%m-%d-%H%M%S}.pledger"
     return Download(name=name, data=hand_out(session, file, name))

@@ -110,8 +110,7 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
 
 
 def _offered_kinds(office: Office) -> list[str]:
-    view = office.view()
-    return [kind for kind in achievement_kinds(view, view.workspace.settings.unit) if kind in KINDS]
+    return [kind for kind in achievement_kinds(office.view()) if kind in KINDS]
 
 
 def _review_page(

@@ -141,7 +141,7 @@ class OutboxEntry:
     def with_records(self, records: Iterable[Record]) -> OutboxEntry:
         """Return the entry with the content of those ``records`` that it has only as hashes."""
         private, gone = self.submission.private, set(self.gone)
-        assert private is not None, "a public entry has no hashes without content"
+        assert private is not None  # a public entry lacks no content
         added = {record.hash: record for record in records if record.hash in gone}
         completed = replace(private, records=(*private.records, *added.values()))
         return replace(

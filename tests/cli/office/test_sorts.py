@@ -15,6 +15,7 @@ from ledger.schema.record_types import school_year
 from ledger.sentence import placeholders
 from pledger.i18n import LANGUAGES, Language
 from pledger.workspace.colleagues.exchange import add_file
+from pledger.workspace.sync.joining import ask_for_rights
 from pledger.workspace.sync.own_rights import fetch_rights
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import RESULTS, Clerk, clerk_of, exchange, give_names, grant, live_records
@@ -104,12 +105,14 @@ def test_a_club_records_results_and_does_nothing_that_only_a_school_may(clerk: C
 @pytest.mark.slow
 def test_a_club_is_given_one_pupil_and_learns_of_no_classmate(clerk: Clerk) -> None:
     club = member(clerk, "coach", is_issuer=True)
+    with at_work(club) as session:
+        code = ask_for_rights(session.workspace, lambda: session.signer, session.now().date())
     with unlocked_office(clerk.home) as office:
         open_pupil(office, TIHON)
         office.follow("Give the name to a club")
         office.press("Save the file", club="1234")
         assert 'role="alert"' in office.html and not office.saved
-        office.press("Save the file", club=club.key)
+        office.press("Save the file", club=code)
     with at_work(club) as session:
         add_file(session, office.saved, bytes.fromhex(clerk.key))
     assert [pupil.name for pupil in club.register().pupils.values()] == ["Небывалов Тихон"]

@@ -633,6 +633,7 @@ def test_only_the_listed_modules_delete_rows() -> None:
         "node/store/logs.py",
         "node/store/evidence.py",  # beyond 64 pieces of an era, and notes that are explained
         "node/record_store/losses.py",  # who has caught up after an earlier loss
+        "node/record_store/proposals.py",  # proposals, which are no records
         "node/record_store/sealed_table.py",  # journal rows, visits, and requests that are settled
     }
     assert len(re.findall(r"DELETE FROM", (REPOSITORY / "node/store/logs.py").read_text())) == 1

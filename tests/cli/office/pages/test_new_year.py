@@ -123,7 +123,9 @@ def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
     office.press("Read the list", {"file": ("new.csv", lines.encode())})
     fill_in(office, {"kind": "enrolment"})
     say_levels(office)
-    assert "lacks these children: Небывалов Тихон" in office.press("Add it to the draft of the new school year")
+    assert "lacks these children: Небывалов Тихон" in office.press(
+        "Add it to the draft of the new school year"
+    )
     office.press("Save the draft", unlisted="transferred")
     assert "Check the leavers: 1" in office.buttons
     assert "These pupils repeat the year: Придумов Елисей" in office.press("move")
