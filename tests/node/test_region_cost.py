@@ -208,7 +208,8 @@ def exchange_proposals(meter: Meter, family: Family) -> None:
     award = record("contest_award", pseudonym=family.name, **school, **CHESS)
     region.take(region.entry(1, award))
     meter.staff("desk", is_open=1, **school)
-    sent = meter.family("propose", family, **proposal_terms(parent.see()["proposing"]["desk"], parent.slip))
+    desk = region.parent(family).see()["proposing"]["desk"]
+    sent = meter.family("propose", family, **proposal_terms(desk, parent.slip))
     meter.family("see: with a proposal", family)
     meter.staff("digest: with a proposal", schools=[])
     meter.staff("proposals", **school)
