@@ -38,6 +38,7 @@ from pledger.workspace.families.forms import EnteredRequest, enter
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.recording.submit import SubmitResult, record_drafts, typed_draft
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
+from pledger.workspace.store.missing import MISSING
 from pledger.workspace.sync.school_name import refresh_registration
 from pledger.workspace.sync.session import Session
 
@@ -168,12 +169,14 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
     """Return the pupils whose families need a slip (a printed access code) in the school year of ``day``.
 
     They have no slip that was printed in this school year. Pupils are left out if their family is known to
-    have opened an earlier slip.
+    have opened an earlier slip, or if their records, and so their slips, are still to be fetched.
     """
     lost, opened, year = UNPRINTED.read(store), OPENED.read(store), school_year(day)
+    missing = MISSING.read(store)
     return [
         pupil
         for pupil in pupils
+        if not missing.is_still_to_fetch(pupil.pseudonym)
         if pupil.slip in lost or (pupil.slip_year != year and pupil.slip not in opened)
     ]
 

@@ -27,6 +27,7 @@ from pledger.workspace.colleagues.completeness import queue_pupils
 from pledger.workspace.colleagues.exchange import add_file
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
 from pledger.workspace.colleagues.reading_rights import reading_rights
+from pledger.workspace.families.slips import without_slip
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.missing import MISSING, MissingRecords
 from pledger.workspace.sync.school_name import refresh_registration
@@ -139,6 +140,7 @@ def test_a_new_key_whose_only_colleague_is_the_head_works_as_before(clerk: Clerk
     new = new_key(clerk)
     view = view_of(new)
     assert all(map(view.is_still_to_fetch, view.register.pupils.values())) and not marks_at(new)
+    assert not without_slip(new.store, view.register.pupils.values(), now().date()), "that is not known yet"
 
     assert fetch(new) == MissingRecords()
 
