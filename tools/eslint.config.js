@@ -29,7 +29,7 @@ module.exports = [
   {
     files: ["cli/office/static/*.js"],
     languageOptions: {
-      globals: fromBrowser("DOMParser addEventListener document fetch location performance print setTimeout")
+      globals: fromBrowser("DOMParser addEventListener document fetch history location performance print setTimeout")
     }
   }
 ];
