@@ -40,8 +40,8 @@ CASES = [
 ORDINARY = [("england", "deputy_head", "school"), ("russia-0.1.0", "class_teacher", "school")]
 NOT_PRESSED = ("lock", "language", "quit")
 """Forms after which the walk could not go on."""
-FAULT = re.compile(r"has failed")
-"""A failure of the program. A form that is sent empty may be refused."""
+FAULT = re.compile(r"record\.scope|outside your rights|no right to|has failed")
+"""A refusal for lack of rights, or a failure of the program. A form that is sent empty may be refused."""
 
 
 def schema_json(name: str) -> dict[str, Any]:
@@ -104,7 +104,7 @@ def walk(office: OfficeClient) -> Iterator[tuple[str, str]]:
     ("schema", "role", "sort"),
     [pytest.param(*case, marks=[] if case in ORDINARY else [pytest.mark.long]) for case in CASES],
 )
-def test_each_page_shows_what_the_role_may_read_and_no_button_fails(
+def test_each_page_shows_what_the_role_may_read_and_offers_what_it_may_do(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, schema: str, role: str, sort: str
 ) -> None:
     monkeypatch.setattr(server, "SWEEP_S", 3600.0)

@@ -28,7 +28,10 @@ LEFT = "node.left"
 READS = (
     "read backup newest scopes keys query ended destroyed news digest see slip_state shown family portfolio"
 )
-GO_ON = f"{READS} latest copies origin erasures erased waiting open dispute restrict erase withdraw end_link end_slip"
+GO_ON = (
+    f"{READS} latest copies origin erasures erased waiting "
+    "open dispute restrict erase withdraw end_link end_slip"
+)
 PROPOSALS = "take_back proposals proposal answer mute"
 AFTER_A_LOSS = "losses resend resent slips confirm_slips"
 END = "check award prove certificate allow slip propose"

@@ -90,7 +90,7 @@ def test_a_new_key_with_only_the_heads_records_claims_nothing_about_marks_or_sli
     with unlocked_office(successor.home) as office:
         assert "have none" not in office.get("classes") and reasons_on(office) == {"not_here"}
         assert "Missing" not in open_class(office) and reasons_on(office) == {"not_here"}
-    exchange(clerk, successor)
+    successor.type("outbox", "send")
     assert why_empty(successor, MARKS, LOSER) == [Reason.NONE_RECORDED]
 
 
