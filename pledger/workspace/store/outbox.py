@@ -522,8 +522,8 @@ def _ids_where(database: Database, path: Path, condition: str, *values: str) -> 
 
 
 def newest_accepted(path: Path) -> bytes | None:
-    """Return the id of the own entry that the node accepted last; None if there is none. Needs no key."""
-    last = f"key = (SELECT key FROM entries WHERE box = 'own' AND {_ACCEPTED} ORDER BY number DESC LIMIT 1)"
+    """Return the id of the newest own entry that the node has accepted, or None. Needs no key."""
+    last = f"key = (SELECT key FROM entries WHERE box = 'own' AND {_ACCEPTED} ORDER BY key DESC LIMIT 1)"
     with reading(path) as database:
         return next(iter(_ids_where(database, path, last)), None)
 

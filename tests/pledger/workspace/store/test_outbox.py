@@ -25,6 +25,7 @@ from pledger.workspace.store.outbox import (
     accepted,
     count_unsent,
     entry_named,
+    newest_accepted,
     refused,
 )
 from pledger.workspace.sync.delivery import Delivery, send_waiting, sign_records
@@ -204,6 +205,14 @@ def test_entries_are_counted_and_named_without_the_key(sender: Sender) -> None:
     sender.outbox.update(accepted(first, b"receipt"), refused(second, "why"))
     assert count_unsent(sender.path) == 2
     assert entry_named(sender.path, first.entry_id.hex()[:8]) == first.entry_id
+
+
+def test_the_newest_accepted_entry_is_found_after_entries_were_sent_one_by_one(sender: Sender) -> None:
+    """``pledger verify`` waits for this entry. Each has the same `OutboxEntry.number`."""
+    for number in range(3):
+        [entry] = sender.sign(1, number=number)
+        sender.send("accept")
+        assert newest_accepted(sender.path) == entry.entry_id
 
 
 def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None:
