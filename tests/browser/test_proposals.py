@@ -205,7 +205,7 @@ def test_a_diploma_goes_from_the_phone_to_the_certificate(
     phones_tab = phone.driver.current_window_handle
     window = sit(family.clerk, language)
     window.unlock()
-    window.open("inbox")
+    window.go(lambda: window.open("inbox"))
     window.click(say("Show it"))
     assert NAME in window.browser.text
     window.browser.wait(lambda: window.browser.run("return document.querySelector('main img').naturalWidth"))
