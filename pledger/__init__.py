@@ -21,17 +21,21 @@ __all__ = [
     "Busy",
     "Fact",
     "LedgerError",
+    "Malformed",
     "Newcomer",
     "News",
     "NoWorkspace",
     "Notice",
+    "OtherWorkspace",
     "Problem",
     "Receipt",
     "Rejected",
     "Report",
     "Result",
     "SignedRecord",
+    "StoreError",
     "Unreachable",
+    "VerificationError",
     "Workspace",
     "WrongPassphrase",
     "verify",
@@ -41,17 +45,21 @@ _MODULES = {
     "Busy": "pledger.errors",
     "Fact": "pledger.drafts.facts",
     "LedgerError": "ledger.errors",
+    "Malformed": "ledger.errors",
     "Newcomer": "pledger.workspace.pupils.newcomers",
     "News": "pledger.news",
     "NoWorkspace": "pledger.errors",
     "Notice": "pledger.api.workspace",
+    "OtherWorkspace": "pledger.errors",
     "Problem": "pledger.api.results",
     "Receipt": "pledger.api.results",
     "Rejected": "pledger.api.results",
     "Report": "ledger.verify.report",
     "Result": "pledger.api.results",
     "SignedRecord": "pledger.workspace.recording.portfolio",
+    "StoreError": "ledger.errors",
     "Unreachable": "pledger.protocol.messages",
+    "VerificationError": "ledger.errors",
     "Workspace": "pledger.api.workspace",
     "WrongPassphrase": "ledger.errors",
     "verify": "pledger.api.audit",
@@ -59,13 +67,13 @@ _MODULES = {
 """The module that defines each public name."""
 
 if TYPE_CHECKING:
-    from ledger.errors import LedgerError, WrongPassphrase
+    from ledger.errors import LedgerError, Malformed, StoreError, VerificationError, WrongPassphrase
     from ledger.verify.report import Report
     from pledger.api.audit import verify
     from pledger.api.results import Problem, Receipt, Rejected, Result
     from pledger.api.workspace import Notice, Workspace
     from pledger.drafts.facts import Fact
-    from pledger.errors import Busy, NoWorkspace
+    from pledger.errors import Busy, NoWorkspace, OtherWorkspace
     from pledger.news import News
     from pledger.protocol.messages import Unreachable
     from pledger.workspace.pupils.newcomers import Newcomer

@@ -86,7 +86,13 @@ class DamagedWorkspace(StoreError):
 
 
 class OtherWorkspace(LedgerError):
-    """The key has signed in another workspace. Pupils who were enrolled there are unknown here."""
+    """The same key has signed in another workspace. Pupils who were enrolled there are unknown here.
+
+    Example::
+
+        except OtherWorkspace as error:
+            sys.exit(f"use each key in one folder only: {error}")
+    """
 
 
 NEW_SUBJECT = "subject.new"

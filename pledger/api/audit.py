@@ -6,9 +6,10 @@ import os
 import re
 from typing import get_args
 
+from ledger.errors import Malformed
 from ledger.verify.report import Level, Report
+from pledger.api.errors import public_errors
 from pledger.dossier.audit import verify_place
-from pledger.errors import Usage
 
 
 def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "leaf") -> Report:
@@ -19,7 +20,7 @@ def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "le
     "incomplete" while other agencies have not cosigned the newest entries.
 
     False or missing data gives a report with problems, and no exception. Raises `Unreachable` if the node
-    does not answer, and `LedgerError` for an invalid argument or a path that cannot be read.
+    does not answer, `Malformed` for an invalid argument, and `LedgerError` for a path that cannot be read.
 
     Example::
 
@@ -28,7 +29,8 @@ def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "le
             alert([problem.text for problem in report.problems])
     """
     if not (isinstance(ledger_id, str) and re.fullmatch("[0-9a-f]{64}", ledger_id)):
-        raise Usage("{text} must be 32 bytes in hex", repr(ledger_id))
+        raise Malformed("{text} must be 32 bytes in hex", repr(ledger_id))
     if level not in get_args(Level):
-        raise Usage("{name} must be {form}", "level", " | ".join(get_args(Level)))
-    return verify_place(os.path.expanduser(source), bytes.fromhex(ledger_id), level)
+        raise Malformed("{name} must be {form}", "level", " | ".join(get_args(Level)))
+    with public_errors():
+        return verify_place(os.path.expanduser(source), bytes.fromhex(ledger_id), level)

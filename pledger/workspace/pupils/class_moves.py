@@ -17,6 +17,9 @@ from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, make_plan
 from pledger.workspace.recording.submit import typed_draft
 from pledger.workspace.sync.session import Session
 
+UNUSUAL_MOVE = "pupil.unusual_move"
+"""Code of the doubt about a move for which `is_unusual` is true."""
+
 
 def next_class(pupil: Pupil) -> str:
     """Propose the name of a pupil's class a year later: ``Year 7 Oak`` becomes ``Year 8 Oak``.
@@ -82,18 +85,20 @@ def plan_move(session: Session, move: Move) -> ListPlan:
     return make_plan(session, move.drafts, offline=False, again=True)
 
 
-def doubts_about(session: Session, move: Move) -> list[str]:
-    """Return warnings about pupils whose move to another class is unusual.
+def is_unusual(pupil: Pupil, move: Draft) -> bool:
+    """Return whether a pupil would skip a year, go down, or go up for the second time in a school year."""
+    steps = move.fields["class_level"] - int(pupil.level) if pupil.level.isdecimal() else 1
+    if steps == 1 and pupil.since:
+        return school_year(datetime.date.fromisoformat(pupil.since)) == move.period
+    return steps not in (0, 1)
 
-    Usually a pupil stays at the same level or goes on by one level, and only once in a school year.
-    """
+
+def doubts_about(session: Session, move: Move) -> list[str]:
+    """Return warnings about pupils whose move to another class is unusual (`is_unusual`)."""
     odd = dict[tuple[str, str], list[Draft]]()
     for draft in move.drafts:
         pupil, level = session.register.pupils[draft.local_id], draft.fields["class_level"]
-        steps = level - int(pupil.level) if pupil.level.isdecimal() else 1
-        since = datetime.date.fromisoformat(pupil.since) if steps == 1 and pupil.since else None
-        is_second = since is not None and school_year(since) == draft.period
-        if steps not in (0, 1) or is_second:
+        if is_unusual(pupil, draft):
             odd.setdefault((pupil.level, str(level)), []).append(draft)
     return [
         say(

@@ -168,6 +168,37 @@ def test_a_refusal_names_every_bad_newcomer_and_enrols_none(school: Workspace, c
     assert [record.pupil for record in result.records] == ["n1", "n1", "n2", "n2", "p9", "p9"]
 
 
+def test_a_class_moves_up_and_leaves_and_each_call_can_be_repeated(clerk: Clerk) -> None:
+    school, last_year = program_of(clerk), date(2025, 9, 1)
+    school.enrol(*(replace(child, since=last_year) for child in CLASS), notice=NOTICE)
+    pupils = school.classes()["10A"]
+    moved = school.move(*pupils[:30], pupils[0], to_class="11A", since=FIRST_DAY)
+    assert (len(moved.records), moved.known, moved.records[0].fields["entry_type"]) == (30, 1, "next_year")
+    assert school.move(*pupils, to_class="11A", since=FIRST_DAY).known == 30
+    assert school.classes() == {"11A": pupils} and len(pupils) == 35
+    leave_two = partial(school.leave, "p1", "p2", on=date(2026, 10, 1), how="transferred")
+    wrong, _ = leave_two().records
+    assert leave_two() == pledger.Result(records=(), known=2)
+    school.withdraw(wrong.id, reason="entered_in_error")
+    assert set(pupils) - set(school.classes()["11A"]) == {"p2"}
+    assert len(live_records(clerk, "transfer")) == 1
+
+
+def test_a_refusal_names_every_pupil_who_cannot_move_or_leave(school: Workspace, clerk: Clerk) -> None:
+    day, tomorrow = date(2026, 10, 1), date.today() + timedelta(days=2)
+    school.leave("p9", on=day, how="transferred")
+    unknown, left = (1, "pupil.unknown", "pupil"), (2, "pupil.left", "pupil")
+    move = partial(school.move, to_class="10B", since=day)
+    assert refusal(clerk, lambda: move("p1", "nobody", "p9")) == [unknown, left]
+    assert refusal(clerk, lambda: school.leave("p1", "nobody", "p9", on=day, how="other")) == [unknown, left]
+    assert refusal(clerk, lambda: move("p1", since=FIRST_DAY)) == [(0, "field.invalid", "since")]
+    assert refusal(clerk, lambda: move("p1", to_class="Sunflowers")) == [(None, "field.invalid", "")]
+    assert refusal(clerk, lambda: school.leave("p1", on=tomorrow, how="other"))
+    assert refusal(clerk, lambda: move("p1", to_class="11A")) == [(0, "pupil.unusual_move", "pupil")]
+    move("p1", to_class="11A", confirmed=["pupil.unusual_move"])
+    assert school.classes()["11A"] == ["p1"]
+
+
 def test_a_doubtful_title_is_refused_until_its_own_code_is_confirmed(school: Workspace, clerk: Clerk) -> None:
     """A pupil's name cannot be confirmed. A correction is no way around, and commands check the same."""
     name, surname, sensitive = "Dev Quill's prize", "The Thistle Cup", "Paralympic swimming"
@@ -380,6 +411,23 @@ def test_each_trouble_has_its_own_error(clerk: Clerk, tmp_path: Path) -> None:
         pledger.verify(clerk.agency.url, "3f9c")
     (tmp_path / "false.zip").write_bytes(b"PK no dossier")
     assert pledger.verify(tmp_path / "false.zip", "ab" * 32).verdict == "failed"
+
+
+def test_a_program_gets_only_errors_that_it_can_import(clerk: Clerk, tmp_path: Path) -> None:
+    def class_raised_by(call: Callable[[], object]) -> type:
+        with pytest.raises(pledger.LedgerError) as raised:
+            call()
+        assert "pledger " not in str(raised.value)
+        return raised.type
+
+    school = program_of(clerk)
+    school.append()
+    assert class_raised_by(lambda: pledger.verify("http://127.0.0.1:1", school.ledger_id)) is Unreachable
+    assert class_raised_by(lambda: pledger.verify(tmp_path, "3f9c")) is pledger.Malformed
+    clerk.workspace.database_path.write_bytes(b"not a database" * 500)
+    assert class_raised_by(school.append) is pledger.StoreError
+    clerk.workspace.database_path.unlink()
+    assert class_raised_by(school.append) is NoWorkspace
 
 
 def test_an_argument_of_another_class_is_named(school: Workspace) -> None:

@@ -1,0 +1,49 @@
+"""Turns the library's errors into those that ``import pledger`` exports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pledger
+from ledger.errors import LedgerError, Refused
+from pledger.api.results import Problem, Rejected
+from pledger.drafts.rows import LOCAL_ID
+from pledger.errors import CellProblem, ListRefused
+from pledger.i18n import in_language
+from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
+
+
+@contextmanager
+def public_errors() -> Iterator[None]:
+    """Raise each refusal as `Rejected`, and any other internal error as its nearest exported base class."""
+    try:
+        yield
+    except ListRefused as error:
+        raise Rejected(map(_public_problem, error.problems)) from None
+    except Refused as error:
+        problems = (Problem(index=None, code=one.rule.name, text=one.detail) for one in error.violations)
+        raise Rejected(problems) from None
+    except ProblemAnswer as error:
+        if not is_refusal(error.problem.status):
+            raise Unreachable("{code}: {detail}", error.problem.code, error.problem.detail) from error
+        raise Rejected([Problem(index=None, code=error.problem.code, text=error.problem.detail)]) from None
+    except LedgerError as error:
+        exported = next(base for base in type(error).__mro__ if getattr(pledger, base.__name__, None) is base)
+        if exported is type(error):
+            raise
+        raise exported(error.args[0]) from error
+
+
+def _public_problem(problem: CellProblem) -> Problem:
+    """Return a problem with the index of its item in place of the row, which counts from 1."""
+    existing = problem.existing if problem.code == "record.identity" else None
+    column = "pupil" if problem.column == LOCAL_ID else problem.column
+    return Problem(
+        index=problem.row - 1 if problem.row else None,
+        code=problem.code,
+        text=in_language(problem.text, "en"),
+        field="" if "," in column else column,
+        existing=existing.hash.hex() if existing else None,
+        signed_by=existing.signer.hex() if existing and existing.signer else None,
+    )
