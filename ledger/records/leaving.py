@@ -80,6 +80,14 @@ def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged
     return hidden | {after.hash for after in endings if _is_plain_withdrawal(after)}
 
 
+def may_destroy(record: Record) -> bool:
+    """Return whether a record may be destroyed before its retention period ends.
+
+    A leaving may not, even if it was misfiled: a school could otherwise uncover the results that it hides.
+    """
+    return record.kind != "transfer"
+
+
 def _leavings(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> Iterator[_Leaving]:
     live = ((move, None) for move in portfolio.moves)
     for record, after in (*live, *portfolio.ended.values()):

@@ -19,6 +19,7 @@ from ledger.errors import Malformed, Refused, Violation
 from ledger.governance.authorization import Author, judge_author
 from ledger.records.access import Anybody
 from ledger.records.family import RequestedRecord
+from ledger.records.leaving import may_destroy
 from ledger.records.paper import (
     DAYS_TO_CONFIRM,
     HASH_BYTES,
@@ -246,6 +247,8 @@ class PaperRequests:
         ended = self._portfolio(withdrawal.pseudonym, author).ended.get(withdrawal.supersedes or b"")
         if ended is None or ended[0] is None or ended[1].hash != withdrawal.hash:
             raise _refused(_NOTHING_WAITS)
+        if not may_destroy(ended[0]):
+            raise _refused(_LEAVING_STAYS)
         return withdrawal, ended[0]
 
     def _destroy_misfiled(self, asked: Envelope, author: Author, record_hash: bytes) -> dict[str, Any]:
@@ -349,6 +352,10 @@ def is_consent_of_slip(act: Record) -> bool:
     return act.kind == "consent" and envelope_of(act).name != PAPER
 
 
+_LEAVING_STAYS = Sentence(
+    "there is nothing to confirm: this leaving is already withdrawn and hidden from the family. A leaving is "
+    "never destroyed, because it protects a child who has moved away"
+)
 _NOTHING_WAITS = Sentence("nothing waits under this number: it was confirmed already, or the week has passed")
 
 

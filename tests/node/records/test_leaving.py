@@ -13,7 +13,7 @@ from tests.support.agencies import mark
 from tests.support.links import show
 from tests.support.memory_ledger import DAY, record
 from tests.support.saved_files import judge, save
-from tests.support.school import Parent, School
+from tests.support.school import Parent, School, Staff
 
 EXAM = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
 
@@ -102,6 +102,18 @@ def test_results_come_back_when_a_mistyped_leaving_is_corrected(border: Border) 
     assert border.shown(win) == []
     border.leave(1, supersedes=mistyped.hash)
     assert border.shown(win) == [win]
+
+
+def test_two_of_the_school_uncover_nothing_by_destroying_the_leaving(border: Border) -> None:
+    school = border.school
+    first = border.leave(2)
+    late = border.win("Later", 0)
+    corrected = border.leave(1, supersedes=first.hash)
+    misfiled = border.enter("transfer", "clerk", supersedes=corrected.hash, reason_code="misfiled")
+    assert "never destroyed" in str(
+        Staff(school.agency, school.node, "colleague").ask("confirm", request=misfiled.hash)
+    )
+    assert border.shown(late) == []
 
 
 def test_saved_files_name_no_later_club_and_do_not_convict_the_node(border: Border) -> None:
