@@ -47,7 +47,7 @@ def show_inbox(office: Office, request: PageRequest) -> Job:
     muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
     return page(
         "inbox.html",
-        path=f"{PAGE}/{office.keep(inbox)}",
+        path=f"{PAGE}/{office.keep(inbox, at_most=1)}",  # an old tab must not show an erased photo
         proposals=inbox.proposals,
         desk=DESK.read(session.store),
         muted=muted,

@@ -10,7 +10,7 @@ from cli.office.web.answers import ENDED, Answer, GoTo, Page, PageRequest, page
 from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.jobs import Work
 from cli.office.web.routes import Job, Routes, Screen
-from cli.office.web.state import PATIENCE_S, Office
+from cli.office.web.state import Office
 from ledger.errors import LedgerError, Malformed, VerificationError, WrongPassphrase
 from ledger.sentence import Sentence
 from pledger.base.keyfile import check_new_passphrase
@@ -119,7 +119,7 @@ def connect(office: Office, request: PageRequest) -> Answer:
         workspace = open_workspace(office.home)
         try:
             invitation = invitation_for(workspace, _address(typed))
-            with workspace.locked(PATIENCE_S):
+            with workspace.locked():
                 node = checked_node(invitation, shown.cancel)
                 connect_workspace(workspace, node.source, node.target, node.versions)
         except LedgerError as error:

@@ -23,7 +23,8 @@ from pledger.workspace.sync.session import Session
 class Desk:
     """What the node said last about the school's desk."""
 
-    state: Literal["unknown", "old_node", "no_right", "closed", "own", "colleague"] = "unknown"
+    state: Literal["unknown", "old_node", "no_right", "closed", "own", "unasked", "colleague"] = "unknown"
+    """``unasked``: the node names this key, but nobody has switched proposals on in this workspace."""
     count: int = 0
     """Number of proposals that wait."""
     loss: bytes = b""
@@ -33,11 +34,11 @@ class Desk:
 DESK = SealedValue("desk", Desk)
 
 
-def fetch_desk(session: Session) -> DeskReport | None:
-    """Ask who has the desk, and store the answer in `DESK`; return None if this key cannot have one.
+def fetch_desk(session: Session, *, is_chosen: bool = False) -> DeskReport | None:
+    """Ask who has the desk, and store the answer in `DESK`; return None if this key may not open it.
 
-    Opens the desk again if this key had it until the node was restored. Raises `Unreachable` without the
-    node.
+    Opens the desk again if this key had it until the node was restored. The node's word alone never opens
+    it: ``is_chosen`` says that the clerk has just asked for the desk. Raises `Unreachable` without the node.
     """
     before, school = DESK.read(session.store), {"school": session.workspace.settings.unit}
     try:
@@ -52,10 +53,13 @@ def fetch_desk(session: Session) -> DeskReport | None:
         if before.state == "own" and before.loss != report.loss:
             return set_desk(session, is_open=True)
         desk = Desk(state="closed")
-    elif report.desk == session.signer.public_key:
+    elif report.desk != session.signer.public_key:
+        desk = Desk(state="colleague", count=report.count)
+    elif is_chosen or before.state == "own":
         desk = Desk(state="own", count=report.count, loss=report.loss)
     else:
-        desk = Desk(state="colleague", count=report.count)
+        DESK.refresh(session.store, Desk(state="unasked"))
+        return None
     DESK.refresh(session.store, desk)
     return report
 
@@ -73,4 +77,4 @@ def set_desk(session: Session, *, is_open: bool) -> DeskReport | None:
             raise
         raise Usage("only a clerk who may make slips and record achievements can do this") from None
     DESK.write(session.store, Desk())  # so that `fetch_desk` does not take this for the effect of a restore
-    return fetch_desk(session)
+    return fetch_desk(session, is_chosen=is_open)

@@ -163,6 +163,7 @@ def test_a_wrong_setting_is_told(line: str) -> None:
         parse_settings(data.encode())
 
 
+@pytest.mark.slow
 def test_two_commands_do_not_work_in_one_workspace_at_once(new_computer: Computer) -> None:
     with new_computer.workspace.locked():
         assert "wait" in new_computer.type("outbox", "list", code=4).stderr

@@ -24,6 +24,7 @@ from pledger.workspace.store import scans
 from pledger.workspace.store.download_notes import read_downloads
 from pledger.workspace.store.outbox import Outbox
 from pledger.workspace.sync.desk import DESK, set_desk
+from pledger.workspace.sync.desk import Desk as DeskState
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, colleague_of, grant, live_records, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
@@ -113,6 +114,26 @@ def test_a_school_switches_proposals_on_and_off_in_its_settings(clerk: Clerk) ->
             second.get("settings/proposals")
             second.press("Switch proposals off")
         assert "Inbox (" not in office.get("inbox") and states(slip) == [("lost", "desk")]
+
+
+def test_a_node_cannot_make_an_office_show_photos_that_nobody_asked_for(desk: Desk) -> None:
+    propose_with(desk.mother, photo=PHOTO)
+    DESK.write(desk.clerk.store, DeskState())  # as if she had never been asked
+    assert "Show it" not in desk.office.get("inbox")
+    assert "nobody has switched them on here" in desk.office.get("settings/proposals")
+    desk.office.press("Receive proposals on this computer", has_notice="1")
+    assert "Show it" in desk.office.get("inbox")
+
+
+def test_an_old_tab_shows_no_photo_of_a_proposal_that_was_answered(desk: Desk) -> None:
+    propose_with(desk.mother, photo=PHOTO)
+    desk.show_first()
+    old_tab = desk.office.html
+    assert picture_on(desk.office) == PHOTO
+    desk.check_first()
+    desk.office.press("Sign")
+    desk.office.html = old_tab
+    assert picture_on(desk.office) == b"" and desk.office.status == 409
 
 
 def test_an_old_node_and_a_missing_right_are_named(

@@ -276,7 +276,7 @@ def test_the_open_office_saves_a_backup_and_leads_back_from_damage(clerk: Clerk,
             assert "the whole path" in office.press("Save a backup", folder=relative)
         assert "The backup is saved" in office.press("Save a backup", folder=f'"{stick}"')
         assert "Last backup" in office.text
-        with clerk.workspace.locked(patience_s=30):
+        with clerk.workspace.locked(timeout_s=30):
             clerk.workspace.database_path.write_bytes(b"")
         assert "workspace.db is damaged" in office.get("classes")
         office.follow("Put a backup back")
