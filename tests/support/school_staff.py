@@ -30,19 +30,28 @@ def title_of(kind: str) -> str:
     return SUBJECT if kind == "subject_result" else f"Zq{kind.title().replace('_', '')}"
 
 
-def school_with_records(folder: Path, nodes: Nodes, record_schema: dict[str, Any] | None = None) -> Clerk:
-    """Return the clerk of a school where one pupil has a mark and an achievement of each kind, this year."""
+def school_with_records(
+    folder: Path, nodes: Nodes, record_schema: dict[str, Any] | None = None, *, is_kindergarten: bool = False
+) -> Clerk:
+    """Return the clerk of a school where one pupil has a mark and an achievement of each kind, this year.
+
+    A kindergarten has no mark.
+    """
     agency = found_agencies(folder / "agencies", record_schema=record_schema)["district"]
     nodes.serve(agency)
     grant(agency, "clerk")
     clerk = clerk_of(agency, folder / "clerk")
     roster = ROSTER.replace("2024-09-01", FIRST_DAY)
+    if is_kindergarten:
+        roster = roster.replace("basic;7;", "preschool;0;")
     if "stage" not in clerk.workspace.record_schema().kinds["enrolment"].fields:
-        roster = roster.replace("stage;", "").replace("basic;", "")
+        roster = roster.replace("stage;", "").replace("basic;", "").replace("preschool;", "")
     clerk.enrol(roster=roster)
     award = f"category=Chess level=school result=Gold date={FIRST_DAY} document_no=A1"
     for kind in achievement_kinds_of(clerk.workspace.record_schema()):
         clerk.type("append", kind, "--pupil", WINNER, f"title={title_of(kind)}", *award.split())
+    if is_kindergarten:
+        return clerk
     mark = f"school_year={YEAR} term=t1 subject_title={SUBJECT} scale=pass_fail result_type=term value=pass"
     clerk.type("subjects", "--add", SUBJECT)
     clerk.type("append", "subject_result", "--pupil", WINNER, *mark.split())

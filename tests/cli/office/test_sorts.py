@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gettext
 import re
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -21,7 +22,7 @@ from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import RESULTS, Clerk, clerk_of, exchange, give_names, grant, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import AWARD, TIHON, award, new_record, open_class, open_pupil
-from tests.support.office_walk import walk
+from tests.support.office_walk import pages_of
 from tests.support.pupil_changes import at_work
 from tests.support.staff_workspace import PASSPHRASE
 
@@ -42,7 +43,7 @@ EVERYDAY_PAGES = {
     "settings",
 }
 OF_SCHOOLS = re.compile(
-    r"\b(pupils?|class(es)?|marks?|marksheets?|report cards?|quarter|term"
+    r"\b(pupils?|class(es)?|marks?(?! a | one)|marksheets?|report cards?|quarter|term"
     r"|учени[кц]\w*|класс\w*|отмет(ка|ки|ку|ок|кам|ками|ках)|табел\w+|четверт\w+)\b",
     re.IGNORECASE,
 )
@@ -61,7 +62,7 @@ def member(clerk: Clerk, role: str, *, is_issuer: bool = False) -> Clerk:
 def offered_routes(office: OfficeClient) -> set[str]:
     """Follow each link and press each button; fail if the office or the node refuses for lack of rights."""
     routes = set[str]()
-    for route, text in walk(office, "classes"):
+    for route, text in pages_of(office):
         assert office.status != 403 and not re.search("outside your rights|only a clerk", text), route
         routes.add(route)
     return routes
@@ -145,7 +146,8 @@ def kindergarten(tmp_path: Path, nodes: Nodes) -> Clerk:
 def test_a_kindergarten_has_groups_and_children(kindergarten: Clerk, language: Language) -> None:
     with OfficeClient(kindergarten.home, language) as office:
         office.press(office.buttons[-1], passphrase=PASSPHRASE)
-        pages = [(route, text) for route, text in walk(office, "classes") if route in EVERYDAY_PAGES]
+        while_it_has_children = takewhile(lambda _: kindergarten.register().pupils, pages_of(office))
+        pages = [(route, text) for route, text in while_it_has_children if route in EVERYDAY_PAGES]
     assert dict(pages).keys() == EVERYDAY_PAGES
     found = {line for _, text in pages for line in text.splitlines() if OF_SCHOOLS.search(line)}
     assert not found, "\n".join(sorted(found))

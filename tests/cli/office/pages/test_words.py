@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from cli.office.run import ROUTES
 from cli.office.web.render import FOLDER, term_name, without_commands, word
 from cli.terminal.options import now
 from ledger.schema.record_types import school_year
@@ -18,7 +19,7 @@ from pledger.workspace.model.pupil import Pupil, search_pupils
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_walk import walk
+from tests.support.office_walk import pages_of
 from tests.support.programs import english_clerk
 from tests.support.source_texts import trees
 from tests.support.staff_workspace import PASSPHRASE
@@ -54,7 +55,11 @@ def test_no_page_has_an_engineers_word(clerk: Clerk, language: i18n.Language) ->
     clerk.type("import", clerk.file("marks.csv", marks), "--yes")
     with OfficeClient(clerk.home, language) as office:
         office.press(office.buttons[-1], passphrase=PASSPHRASE)
-        pages = list(walk(office))
+        pages = list(
+            pages_of(
+                office, *(route.path for route in ROUTES if route.method == "GET" and "{" not in route.path)
+            )
+        )
     assert len(pages) > 60 and {"pupils/{pupil}/record/{record}", "signed/{list}"} <= dict(pages).keys()
     assert {line for _, text in pages for line in text.splitlines() if ENGINEERS.search(line)} == set()
 
