@@ -43,6 +43,7 @@ markdown_extensions:
 nav:
   - Start:
       - What pledger is: index.md
+      - Concepts: CONCEPTS.md
       - Installing and first commands: repository/README.md
       - Tutorial: TUTORIAL.md
   - Guides:
