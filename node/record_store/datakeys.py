@@ -133,7 +133,9 @@ class KeyStore:
             self._check_newest()
             finish(self._rewrap_if_old())
         elif self._lacks_wrapping_key:
-            raise StoreError("{path}: it lacks the key that opens keys.db", self._wrapping.path)
+            raise StoreError(
+                "{path}: the key that decrypts keys.db is missing from this file", self._wrapping.path
+            )
 
     def rotate_if_due(self, day: int, erased: int) -> Steps[None]:
         """Replace the key that encrypts all data keys if that is due on ``day``; destroy expired ones.
@@ -220,7 +222,11 @@ class KeyStore:
         Equal pseudonyms have equal tags. Without the secrets nobody can compute a tag.
         """
         if len(pseudonym) != PSEUDONYM_BYTES:
-            raise Malformed("a pseudonym has {wanted} bytes, not {size}", PSEUDONYM_BYTES, len(pseudonym))
+            raise Malformed(
+                "a pseudonym must have {wanted} bytes, but this one has {size}",
+                PSEUDONYM_BYTES,
+                len(pseudonym),
+            )
         mac = self._pseudonym_mac.copy()
         mac.update(pseudonym)
         return mac.digest()
@@ -232,7 +238,11 @@ class KeyStore:
         so pseudonym ‖ identity is unambiguous.
         """
         if len(pseudonym) != PSEUDONYM_BYTES:
-            raise Malformed("a pseudonym has {wanted} bytes, not {size}", PSEUDONYM_BYTES, len(pseudonym))
+            raise Malformed(
+                "a pseudonym must have {wanted} bytes, but this one has {size}",
+                PSEUDONYM_BYTES,
+                len(pseudonym),
+            )
         mac = self._identity_mac.copy()
         mac.update(pseudonym + identity)
         return mac.digest()
@@ -297,7 +307,8 @@ class KeyStore:
         """Raise `StoreError` if the wrapping keys are older than the database; create the very first."""
         if self._under[-1] > self._wrapping.newest:
             raise StoreError(
-                "{path}: gone, or older than keys.db: put its newest copy in place, or no record opens",
+                "{path}: the file is missing or older than keys.db. Restore its newest copy; without it no "
+                "record can be decrypted",
                 self._wrapping.path,
             )
         if self._wrapping.newest == 0:
@@ -357,7 +368,8 @@ class KeyStore:
             if self.database.row("SELECT 1 FROM data_keys WHERE row_number = ?", (row,)) is None:
                 return row
         raise StoreError(
-            "{path}: the random source repeats itself, so no key is made; check the system's random device",
+            "{path}: cannot create a key, because the random number generator repeats its output; check the "
+            "system's random device",
             self.database.path,
         )
 
@@ -370,8 +382,8 @@ class KeyStore:
         row_keys = [drawn[start : start + KEY_BYTES] for start in range(0, len(drawn), KEY_BYTES)]
         if _BLANK in row_keys or len(set(row_keys)) != KEYS_PER_ROW:
             raise StoreError(
-                "{path}: the random source gives zeros or repeats itself, so no key is made; "
-                "check the system's random device",
+                "{path}: cannot create a key, because the random number generator returns zeros or repeats "
+                "its output; check the system's random device",
                 self.database.path,
             )
         return row_keys
@@ -396,8 +408,8 @@ class KeyStore:
         opened = self._unseal(sealed, self._under)
         if len(opened) != 8 + KEYS_PER_ROW * KEY_BYTES or opened[:8] != row.to_bytes(8, "big"):
             raise Damaged(
-                "{path}: row {row} holds the keys of another row: the file was tampered with; "
-                "restore a backup",
+                "{path}: row {row} contains the keys of another row, so the file was tampered with; restore "
+                "a backup",
                 self.database.path,
                 row,
             )
@@ -427,9 +439,8 @@ class KeyStore:
             with contextlib.suppress(VerificationError):
                 return crypto.unlock(key, sealed)
         raise Damaged(
-            "{path}: the master key of this node does not open it: it is another node's file, "
-            "was wrapped under another master key, or is damaged; put the matching key file "
-            "or database in place",
+            "{path}: this node's master key cannot decrypt the file. It belongs to another node, was "
+            "encrypted with another master key, or is damaged; restore the matching key file or database",
             self.database.path,
         )
 

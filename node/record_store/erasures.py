@@ -91,7 +91,9 @@ class ErasureJournal:
             if not (_is_whole(line.removesuffix(b"\n") + b"\n") or _TORN_LINE.fullmatch(line)):
                 raise Damaged("{path}: line {number} is damaged", self._path, number)
         if applied is not None and self.position_at(applied.position) != applied:
-            raise Damaged("{path}: it lacks erasures that the node has carried out", self._path)
+            raise Damaged(
+                "{path}: the file does not list all erasures that the node has carried out", self._path
+            )
 
     def _lines(self) -> Iterator[bytes]:
         """Yield the lines of the journal, each with its end."""

@@ -96,8 +96,8 @@ def unlock_each(path: Path | str, locked: Sequence[tuple[bytes, bytes]]) -> list
         return [crypto.unlock(*key_and_data) for key_and_data in locked]
     except VerificationError:
         raise StoreError(
-            "{path}: a body does not open under its key: the file is damaged; restore a backup "
-            "and post the entry again",
+            "{path}: a stored record cannot be decrypted, so the file is damaged; restore a backup and send "
+            "the entry again",
             path,
         ) from None
 

@@ -63,7 +63,9 @@ class WrappingKeys:
     def __init__(self, path: Path, master_key: bytes, random: Callable[[int], bytes]) -> None:
         """Use the file at ``path``. The file is read by `load`."""
         if len(master_key) != KEY_BYTES:
-            raise Malformed("a master key has {wanted} bytes, not {size}", KEY_BYTES, len(master_key))
+            raise Malformed(
+                "a master key must have {wanted} bytes, but this one has {size}", KEY_BYTES, len(master_key)
+            )
         self.master = master_key
         self.path = path
         self._random = random
@@ -152,4 +154,4 @@ def _content(path: Path) -> bytes:
 
 
 def _damaged(path: Path) -> Damaged:
-    return Damaged("{path}: damaged, or another node's: put the newest copy of it in place", path)
+    return Damaged("{path}: the file is damaged or belongs to another node: restore its newest copy", path)

@@ -81,7 +81,7 @@ class PaperRequests:
             return
         is_ahead = (second or first).created_ms // HOUR_MS > hour + 1
         if is_ahead or not (_says_no(first, held) or self._may_be_lost(first, second, hour)):
-            raise _refused(Sentence("this cannot be sent again: enter it anew"))
+            raise _refused(Sentence("this request cannot be resent: enter it again as a new request"))
         author = clerk if second is None else self._staff(second.key, hour)
         self.write_or_queue(first, second, author, hour, is_resent=True)
 
@@ -123,7 +123,11 @@ class PaperRequests:
         if act.kind not in portfolio.record_schema.kinds:
             raise _refused(Sentence("{kind} is no longer in the record schema", act.kind))
         if not is_about_live(act, held):
-            raise _refused(Sentence("the record that this is about is no longer live"))
+            raise _refused(
+                Sentence(
+                    "the record that this request refers to has been corrected or withdrawn, or is unknown"
+                )
+            )
         random = self.access.random
         record = self._record_of(act, first, second, portfolio)
         if self.access.bodies.state(record.hash) == "erased":
@@ -147,7 +151,9 @@ class PaperRequests:
             raise Refused(tuple(violations))
         if is_waiting and journal.count_unconfirmed(first.key, hour // _HOURS_A_DAY) >= WAITING_MAX:
             text = Sentence(
-                "{most} of your requests wait already: ask a colleague to confirm some first", WAITING_MAX
+                "{most} of your requests are already waiting for confirmation: ask a colleague to confirm "
+                "some first",
+                WAITING_MAX,
             )
             raise _refused(text)
         with self.access.database.transaction():
@@ -259,9 +265,15 @@ class PaperRequests:
         if leaf is None or withdrawal.hash != record_hash:
             raise _refused(_NOTHING_WAITS)
         if leaf.header.author == asked.key:
-            raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
+            raise _refused(
+                Sentence(
+                    "you withdrew this record, so you cannot also confirm its destruction: ask a colleague"
+                )
+            )
         if self.access.contents.stolen_among([withdrawal]):
-            raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
+            raise _refused(
+                Sentence("this record was withdrawn with a stolen key, so it will not be destroyed")
+            )
         ErasureProofs(access=self.access).keep_confirmed(withdrawal, asked)
         self.access.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
@@ -349,7 +361,10 @@ def is_consent_of_slip(act: Record) -> bool:
     return act.kind == "consent" and envelope_of(act).name != PAPER
 
 
-_NOTHING_WAITS = Sentence("nothing waits under this number: it was confirmed already, or the week has passed")
+_NOTHING_WAITS = Sentence(
+    "no request with this number is waiting for confirmation: it was already confirmed, or expired after a "
+    "week"
+)
 
 
 def _refused(text: str) -> Refused:

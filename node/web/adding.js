@@ -19,15 +19,17 @@ function slipFields(hint) {
   const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
   return [
     field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
-    slips.length > 0 && field("agency", t("Whose slip is it?"), t("Needed only if you typed digits."), {}, options),
-    PAGE_URL ? el("details", {}, el("summary", {}, t("The slip names another address")), address) : address
+    slips.length > 0 && field("agency", t("Which agency is named on the slip?"), t(
+      "Needed only if you typed the digits instead of pasting the address."
+    ), {}, options),
+    PAGE_URL ? el("details", {}, el("summary", {}, t("The slip shows a different address")), address) : address
   ];
 }
 
 // Returns the slip in a form. `usualUrl` is its node if the form names none.
 function typedSlip({elements}, usualUrl, statements) {
   const {secret, address, url} = typedSecret(elements.slip);
-  if (/\/check/i.test(address)) throw new Wrong(t("This is the link of a certificate, not a slip."), elements.slip);
+  if (/\/check/i.test(address)) throw new Wrong(t("This link is for a certificate, not for a slip."), elements.slip);
   const typed = url || typedIn(elements.node).trim() || usualUrl;
   const [, scheme, host] = /^(https?:\/\/)?([^\s:/?#]+(?::\d+)?)(?:[/?#]\S*)?$/i.exec(typed) || [];
   if (!typed && elements.agency) throw new Wrong(t("Choose the agency that is named on the slip."), elements.agency);
@@ -55,9 +57,9 @@ function notHere() {
     heading(t("Start from the new slip")),
     paragraphs(
       t(
-        "This page comes from a school that your child has left. Open the slip of the present school, and add this slip there."
+        "You opened this page with the slip of a school that your child has left. Open the current school's slip instead, and add this slip there."
       ),
-      t("Never the other way round: the earlier school's computer would learn where your child is.")
+      t("Never add the new slip here: the former school's computer could find out where your child is now.")
     ),
     back()
   ];
@@ -70,7 +72,7 @@ function addSlip() {
   const take = async (form) => {
     const slip = await typedSlip(form, form.elements.agency.value);
     if (slips.some(({number}) => number === slip.number))
-      throw new Wrong(t("This slip is on the page already."), form.elements.slip);
+      throw new Wrong(t("You have already added this slip."), form.elements.slip);
     const [child] = chosen(form, "child");
     slip.child = child === OTHER ? Math.max(...children) + 1 : Number(child);
     slip.isFormer = chosen(form, "goes")[0] === "no";
@@ -81,7 +83,7 @@ function addSlip() {
   const content = [
     note(
       "wait",
-      t("Has your child left {school}? Then add nothing here: start from the slip of the present school.", {
+      t("Has your child left {school}? If so, do not add slips here: open the current school's slip and add them there.", {
         school: schoolOf(slips[0])
       })
     ),
@@ -96,7 +98,7 @@ function addSlip() {
       ],
       "goes"
     ),
-    soft(t("The address of this page then has all these slips: keep it as a bookmark."))
+    soft(t("Bookmark this page afterwards: its address will include all the slips that you have added."))
   ];
   return question(t("Add a slip"), content, t("Add it"), take, t("Add nothing"), toHome);
 }
@@ -115,7 +117,7 @@ function slipSettings(slip) {
   };
   const rows = [
     !slip.isFormer && row(t("The child no longer goes there"), leave),
-    row(t("Take this slip off the page"), remove)
+    row(t("Remove this slip from the page"), remove)
   ];
   return slip === slips[0] ? [] : rows;
 }

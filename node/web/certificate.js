@@ -106,17 +106,17 @@ function countsOfMarks(years) {
   const warning = ({year, marks}) =>
     note(
       "wait after",
-      el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.held)),
-      t("{marks} that the school holds for this year.", {marks: ""}),
-      year.has_gaps > 0 && " " + t("It may have given more.")
+      el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.held), ". "),
+      t("The total is the number that the school holds for this year."),
+      year.has_gaps > 0 && " " + t("The school may have given more marks.")
     );
   if (incomplete.length) return incomplete.map(warning);
   const count = years.reduce((sum, {year}) => sum + year.held, 0);
   const rest =
-    years.length === 1
-      ? t("{marks} that the school holds for this year.", {marks: ""})
-      : t("{marks} held for these school years.", {marks: ""});
-  return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count})), rest);
+    years.length === 1 ? t("The school holds no others for this year.") : t(
+      "The school holds no others for these years."
+    );
+  return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count}), ". "), rest);
 }
 
 // Draws one table with a row for each subject and a column for each school year.

@@ -29,8 +29,8 @@ function needsHttps() {
   return [
     heading(t("This address is not safe")),
     paragraphs(
-      t("This page works only at an address that begins with https://, or saved as a file and opened from there."),
-      t("Type the address exactly as on the slip. If the slip has this address, tell the school.")
+      t("This page works only if its address begins with https://, or if you open it from a saved file."),
+      t("Type the address exactly as it is printed on the slip. If you already did, tell the school.")
     )
   ];
 }

@@ -66,21 +66,23 @@ class Wrong extends Error {
 }
 
 const PROBLEMS = {
-  lost: n("No answer came from the school's computer. Check the connection to the internet, then try again."),
+  lost: n("The school's computer did not respond. Check your internet connection, then try again."),
   old_browser: n("This browser is too old for this page. Open it on a newer phone or a computer."),
   busy: n("The school's computer is busy. Try again in a few minutes."),
-  undone: n("No answer came, and so far nothing was done. You can try again."),
-  ended: n("The school has ended this slip. If it is yours, ask there for a new one."),
+  undone: n("The school's computer did not respond, and nothing has been changed so far. You can try again."),
+  ended: n("The school has cancelled this slip. If it is yours, ask the school for a new one."),
   stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
-  "node.left": n("This is no longer possible: the school's agency has left the ledger for good."),
+  "node.left": n("This is no longer possible: the school's agency has permanently left the ledger."),
   "node.undecided": n("Try again in a few days."),
-  "node.unreadable": n("This slip does not allow that."),
+  "node.unreadable": n("You cannot do that with this slip."),
   "limit.requests": n(
-    "Nothing was done: this slip has too many shares and requests to erase. End or undo one of them first. You can still object and forbid."
+    "Nothing was changed: this slip has too many active shares and erasure requests. Undo one of them first. You can still report mistakes and restrict the records."
   ),
-  "limit.repeats": n("Nothing was added: this slip has said this too often. What you said before still holds."),
+  "limit.repeats": n(
+    "Nothing was added: this request has been repeated too often from this slip. Your earlier requests still apply."
+  ),
   "limit.today": n(
-    "Nothing was done: this slip has made too many changes of this sort. Try again tomorrow. You can still object and forbid."
+    "Nothing was changed: this slip has reached its limit for changes of this kind. Try again tomorrow. You can still report mistakes and restrict the records."
   )
 };
 
@@ -88,7 +90,9 @@ function problemText(problem) {
   if (problem instanceof Wrong) return problem.message;
   if (!(problem instanceof Problem)) return t("The browser reports an error: {error}", {error: String(problem)});
   if (has(PROBLEMS, problem.code)) return translated(PROBLEMS[problem.code]);
-  return t("The school's computer gave a wrong answer. Try again later. If that does not help, tell the school.");
+  return t(
+    "The school's computer sent an unexpected response. Try again later. If that does not help, tell the school."
+  );
 }
 
 // Shows an error, or takes the last error away if `text` is "".
@@ -115,7 +119,7 @@ let pauses = 0; // the pauses since the page last waited for nothing
 // The line has the role "status". Its text changes with each try, so a screen reader too says that the page goes on.
 function showProgress() {
   if (!isSlow && !pausing) pauses = 0;
-  const waiting = t("The school's computer is busy. Keep this page open: it tries again by itself (try {number}).", {
+  const waiting = t("The school's computer is busy. Keep this page open: it will retry automatically (attempt {number}).", {
     number: pauses + 1
   });
   const text = pauses ? waiting : isSlow ? t("One moment…") : "";

@@ -95,10 +95,10 @@ function linkForm(draft) {
     ),
     paragraphs(
       t(
-        "Anybody who has the link sees the child's name and these records. You can end it, but people may keep what they read."
+        "Anyone with the link will see the child's name and these records. You can disable the link, but people may keep what they have read."
       )
     ),
-    soft(t("The link's address is {host}. So each reader learns that the child has records at {agency}.", host)),
+    soft(t("The link's address is {host}, so anyone who opens it will know that the child has records at {agency}.", host)),
     el(
       "p",
       {},
@@ -116,16 +116,18 @@ function linkForm(draft) {
   return {
     title: t("Share or print"),
     main: [heading(t("What do you want to show?")), form],
-    footer: paragraphs(t("The link also ends if your slip is cancelled, or when the child turns 18."))
+    footer: paragraphs(t("The link also stops working if your slip is cancelled, or when the child turns 18."))
   };
 }
 
 function choicesOf(slip, first, draft) {
-  const warning = t("Moved for safety? Leave it out. Its agency would see the internet address of each reader.");
+  const warning = t(
+    "Moved for safety? Leave this school out: its agency would see the internet (IP) address of everyone who opens the link."
+  );
   const former = slip.isFormer && row([t("A former school"), el("p", {class: "soft is-wait"}, warning)]);
   const isOpen = openSlipsOf(slip.child).includes(slip);
   const colour = isOpen && colouringOf(slip.child)(slip.seen.about);
-  const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Fetch its records"), () => goToSlip(slip))];
+  const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Load this school's records"), () => goToSlip(slip))];
   const mayNeedName = isOpen && has(draft.names, slip.number);
   const attributes = {type: "text", "data-slip": slip.number, value: draft.names[slip.number]};
   return [
@@ -141,15 +143,17 @@ function choicesOf(slip, first, draft) {
 }
 
 function choiceRows(slip, first) {
-  if (!decides(slip)) return row(soft(t("This slip does not allow that.")));
+  if (!decides(slip)) return row(soft(t("You cannot do that with this slip.")));
   if (isShowingForbidden(slip)) return row(soft(t("You have forbidden showing the records")));
-  if (!canJoin(slip, first)) return row(soft(t("Its records cannot join this link. Open its own slip to share them.")));
+  if (!canJoin(slip, first)) return row(soft(t(
+    "These records cannot be included in this link. To share them, open their slip separately."
+  )));
   const records = slip.seen.records.filter((record) => mayShow(slip, record));
   records.sort((one, other) => other.period.localeCompare(one.period) || isMark(other) - isMark(one));
   const rows = grouped(records, (record) => choiceName(slip, record)).map(([name, some]) =>
     choice("checkbox", "choice", name, isMark(some[0]) ? marksChoice(slip, some) : recordChoice(some[0]))
   );
-  if (rows.length <= UNFOLDED + 1) return rows.length ? rows : row(soft(t("There is nothing to take along yet")));
+  if (rows.length <= UNFOLDED + 1) return rows.length ? rows : row(soft(t("There are no records to share yet")));
   const more = el("summary", {class: "item"}, el("div", {}, t("{size} more", {size: rows.length - UNFOLDED})));
   return [rows.slice(0, UNFOLDED), el("details", {class: "list"}, more, rows.slice(UNFOLDED))];
 }
@@ -180,7 +184,7 @@ async function planOf(draft, first) {
       (record) => mayShow(slip, record) && draft.ticked.includes(choiceName(slip, record))
     );
     if (records.length > RECORDS_MAX)
-      throw new Wrong(t("Too many records of {school}. Choose fewer years.", {school: schoolOf(slip)}));
+      throw new Wrong(t("You chose too many records from {school}. Choose fewer years.", {school: schoolOf(slip)}));
     if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
   }
   if (parts.length > PARTS_MAX + 1) throw new Wrong(t("This does not fit into one link. Choose fewer organisations."));
@@ -203,7 +207,7 @@ async function recordedName(slip, draft) {
   draft.names[slip.number] = draft.names[slip.number] || "";
   redraw();
   const text = wasTyped
-    ? t("The slip has another name. Type it exactly as it is printed there.")
+    ? t("That name does not match the slip. Type it exactly as it is printed there.")
     : t("Type the child's name as it is printed on this slip.");
   throw new Wrong(text, document.getElementById("name-" + slip.number));
 }

@@ -29,7 +29,7 @@ async function makeLink({label, until, parts}) {
   } catch (problem) {
     sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has the secret of what stays
     if (!(problem instanceof Problem)) throw problem;
-    throw new Wrong(t("No link was made.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
+    throw new Wrong(t("The link was not created.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
   }
   await Promise.all(parts.map(({slip}) => look(slip).catch(() => null)));
   const key = (await linkKey(first.secret)).publicKey;
@@ -100,7 +100,7 @@ async function visitLinks() {
   const links = await linksOfChild();
   go(() => [
     heading(t("Your links and certificates")),
-    links.length ? section("", links.map(linkRow)) : paragraphs(t("No link works at present."))
+    links.length ? section("", links.map(linkRow)) : paragraphs(t("You have no active links."))
   ]);
 }
 
@@ -118,7 +118,7 @@ function linkFacts({slip, until, openings, is_part}) {
 function linkRow(link) {
   return row([el("b", {}, linkTitle(link)), soft(linkFacts(link))], async () => {
     const records = await recordsIn(link);
-    const end = decides(link.slip) && buttons(button(t("End it"), to(confirmEnd, link)));
+    const end = decides(link.slip) && buttons(button(t("Disable the link"), to(confirmEnd, link)));
     go(() => [heading(linkTitle(link)), linkCard(link, contentsText(records)), end]);
   });
 }
@@ -160,7 +160,7 @@ function waysToSend(url) {
   const copy = () => {
     getSelection().selectAllChildren(address);
     if (!document.execCommand("copy"))
-      throw new Wrong(t("The browser does not let the page copy. Copy the marked address yourself."));
+      throw new Wrong(t("Your browser blocked copying. Copy the highlighted address yourself."));
     copyButton.textContent = "";
     copyButton.append(icon("tick"), t("Copied"));
   };
@@ -179,18 +179,20 @@ function waysToSend(url) {
 }
 
 function confirmEnd(link) {
-  const text = n("Anybody who opens it will see that it can no longer be checked.");
-  return sure(link.slip, t("End it?"), [[t("What"), linkTitle(link)]], translated(text), t("End it"), async () => {
+  const text = n("Anyone who opens the link will see that it can no longer be checked.");
+  return sure(link.slip, t(
+    "Disable this link?"
+  ), [[t("What"), linkTitle(link)]], translated(text), t("Disable the link"), async () => {
     await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
     const parts = await Promise.all(link.parts.map(endPart));
     const stillWorks = (agency) =>
       t(
-        "The part at {agency} may still work for people who opened the link before. Open that slip, and end the part under “Your links and certificates”.",
+        "People who opened the link earlier may still see the records at {agency}. Open the slip for those records, and disable that part of the link under “Your links and certificates”.",
         {
           agency: agencyTitle(agency)
         }
       );
-    done(() => [t("It has ended"), translated(text), flat(parts).map(stillWorks)]);
+    done(() => [t("The link is disabled"), translated(text), flat(parts).map(stillWorks)]);
   });
 }
 

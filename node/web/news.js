@@ -23,9 +23,11 @@ function notices(slip) {
     );
   }
   const whose = () => slips.length > 1 && el("strong", {}, schoolOf(slip));
-  const waits = t("For a few days nothing is shown here or to outsiders, and nothing is erased. You can still say no.");
+  const waits = t(
+    "Viewing, sharing and erasing records are paused for a few days. You can still restrict the records and undo your sharing or erasure requests."
+  );
   const left = t(
-    "The school's agency has left the ledger. Nothing new is recorded, and you cannot make new shares or links. You can still read, say no, erase and undo."
+    "The school's agency has left the ledger. Nothing new is recorded, and you cannot share records or create links. You can still read, dispute, restrict and erase records, and undo your requests."
   );
   return [
     seen.has_left && note("wait", whose(), paragraphs(left)),
@@ -38,8 +40,11 @@ function notices(slip) {
 function restores(answer, whose = () => null) {
   return (answer.restores || []).map(({on, since}) => {
     const advice = since
-      ? t("Please repeat what you did here since {day}: it may be lost.", {day: dayText(since)})
-      : t("Please repeat what you did here before: it may be lost.");
+      ? t(
+          "Any changes that you made here since {day} may have been lost. Please make them again.",
+          {day: dayText(since)}
+        )
+      : t("Any changes that you made here earlier may have been lost. Please make them again.");
     return note(
       "wait",
       whose(),
@@ -63,7 +68,7 @@ function wishesToErase(slip, whose) {
     return note(
       "wait",
       whose(),
-      paragraphs(t("{who} asks to erase: {kinds}. Nothing is destroyed without you.", values)),
+      paragraphs(t("{who} has asked to erase: {kinds}. Nothing will be destroyed unless you agree.", values)),
       answers
     );
   });
@@ -72,7 +77,7 @@ function wishesToErase(slip, whose) {
 // The agencies will keep some records for a shorter time. The page says so while the family can still save them.
 function shorterRetention({seen}, whose) {
   const lines = seen.shorter_retention.map(({kind, months_before, months_after, after}) =>
-    t("{kind}: the time of keeping is cut from {before} months to {now}. Older records are destroyed after {day}.", {
+    t("{kind}: the retention period is being reduced from {before} months to {now}. Older records will be destroyed after {day}.", {
       kind: titleOf("kind", kind),
       before: months_before,
       now: months_after,
@@ -132,7 +137,7 @@ function newsOf(slip) {
 function newLine(slip, record) {
   const about = record.kind === "reply" && recordOf(slip, record.fields.target);
   if (about)
-    return t("{record}: the school says that it is right. If you disagree, ask to see the teacher's mark book.", {
+    return t("{record}: the school has replied that the record is correct. If you disagree, ask to see the teacher's mark book.", {
       record: lineOf(about)
     });
   const old = recordOf(slip, hex(record.replaces));

@@ -71,7 +71,7 @@ async function showChild(child) {
 }
 
 function refusal() {
-  return soft(t("You need not do this. If you refuse, nothing changes at school: close the page."));
+  return soft(t("Using this page is optional. If you would rather not, just close it: nothing changes at school."));
 }
 
 // Returns the band of a slip whose records are not shown yet.
@@ -86,7 +86,7 @@ function slipPage(slip) {
   const [title, ...content] = slipStatus(slip);
   const host = hostOf(slip.node.url);
   const warning = t(
-    "This slip is at {host}, which is no agency of this ledger. Go on only if that address is printed on the slip.",
+    "This slip leads to {host}, which does not belong to any agency in this ledger. Continue only if that address is printed on the slip.",
     {host}
   );
   const main = el("div", {class: "stack"}, !isAtKnownNode(slip) && PAGE_URL && note("wait", warning), content);
@@ -110,14 +110,14 @@ function slipStatus(slip) {
     case "waits":
       return said(
         t("The slip is not ready yet"),
-        t("Nothing is wrong with it. A second member of staff has to confirm it, by {day}.", {day}),
-        t("Open it tomorrow. You need not ask for a new one.")
+        t("Nothing is wrong with the slip. A second member of staff still has to confirm it, by {day}.", {day}),
+        t("Try again tomorrow. You do not need a new slip.")
       );
     case "ended":
       return said(
         t("This slip no longer works"),
         t(
-          "The school ended it on {day}. The school office can tell you why, and what to do. The child's records are still there.",
+          "The school cancelled this slip on {day}. The school office can tell you why, and what to do. The child's records have been kept.",
           {day}
         )
       );
@@ -125,26 +125,26 @@ function slipStatus(slip) {
       return said(
         t("Your child is eighteen"),
         t(
-          "From eighteen, your child decides about the records, so your slip ended on {day}. Nothing was wrong with it.",
+          "From the age of 18 your child controls the records, so your slip stopped working on {day}. Nothing was wrong with it.",
           {day}
         ),
-        t("Is your child younger? Call the school.")
+        t("If your child is under 18, call the school.")
       );
     case "lapsed":
       return said(
         t("This slip no longer works"),
-        t("It could be opened until {day}. Ask the school for a new one.", {day})
+        t("The slip had to be opened by {day}. Ask the school for a new one.", {day})
       );
     case "other_opened":
       return said(
-        t("Another slip of this child was opened on {day}", {day}),
-        t("If it was not your family, tell the school today. It ends that slip and gives you a new one."),
-        t("If it was your family and you want a second slip, ask the school. Two members of staff make it.")
+        t("Another slip for this child was opened on {day}", {day}),
+        t("If it was not your family, tell the school today. The school will cancel that slip and give you a new one."),
+        t("If it was your family and you want a second slip, ask the school. Two members of staff have to approve it.")
       );
     case "unknown":
       return said(
-        t("The school does not know this slip"),
-        t("Compare the number with your slip: {number}. If it is the same, ask the school for a new slip.", {
+        t("The school has no record of this slip"),
+        t("Check that your slip has the number {number}. If it does, ask the school for a new slip.", {
           number: numberText(slip.number)
         })
       );
@@ -158,18 +158,18 @@ function unopened(slip) {
   const withKnown = [
     paragraphs(
       t(
-        "The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits."
+        "You can use the digits of your other slip for this slip too: write them on it. If someone else may know them, get new digits."
       )
     ),
     buttons(
       button(t("Open it with the same digits"), () => openWith(slip, knownDigits())),
-      button(t("Take new digits"), takeNew)
+      button(t("Get new digits"), takeNew)
     )
   ];
   return [
     paragraphs(
       t("Nobody has opened this slip yet."),
-      t("You will see marks, awards, and who looked at them. You need a pen."),
+      t("You will see marks, awards, and who looked at them. Have a pen ready."),
       t("Not your child? Do not open it: give the slip back to the school.")
     ),
     restores(slip.state),
@@ -194,7 +194,9 @@ function typedDigits({elements}) {
   const digits = typedIn(elements.digits).replace(/\D/g, "");
   if (digits.length !== DIGITS)
     throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), elements.digits);
-  if (luhn(digits)) throw new Wrong(t("One digit differs from the slip. Compare them."), elements.digits);
+  if (luhn(digits)) throw new Wrong(t(
+    "At least one digit is wrong. Check the digits against your slip."
+  ), elements.digits);
   return digits;
 }
 
@@ -205,7 +207,7 @@ function typeDigits(slip) {
   const offer = knownDigits() &&
     !digitsFor(slip) && [
       paragraphs(
-        t("Are they the digits of your other slip? The page uses them at {host} only if you say so.", {
+        t("Does this slip have the same digits as your other slip? The page will use them at {host} only if you agree.", {
           host: hostOf(slip.node.url)
         })
       ),
@@ -217,7 +219,7 @@ function typeDigits(slip) {
     el("h2", {}, t("No digits on the slip?")),
     paragraphs(
       t(
-        "It was opened on {day}, between {from} and {to}. If that was not your family, ring the school today: it ends this slip and gives you a new one.",
+        "This slip was first opened on {day}, between {from} and {to}. If that was not your family, ring the school today: it will cancel this slip and give you a new one.",
         {day: dayText(on), from: clock(hour), to: clock(hour + 1)}
       ),
       t("If you lost the digits, ask the school for a new slip. Nobody there knows them.")
@@ -229,8 +231,11 @@ async function withDigits(slip, digits) {
   if (await lookWith(slip, digits)) return enter(slip, digits);
   const [restore] = (slip.state.restores || []).slice(-1);
   const texts = [
-    t("These digits do not belong to slip {number}. Compare both with your slip.", {number: numberText(slip.number)}),
-    restore && t("If you took new digits shortly before {day}, try the old ones.", {day: dayText(restore.on)})
+    t(
+      "These digits do not match slip {number}. Check both the digits and the number on your slip.",
+      {number: numberText(slip.number)}
+    ),
+    restore && t("If you changed your digits shortly before {day}, try the old ones.", {day: dayText(restore.on)})
   ];
   throw new Wrong(flat(texts).join(" "), document.getElementById("digits"));
 }
@@ -251,11 +256,11 @@ function newDigits(slip) {
     el("div", {class: "secret screen"}, el("strong", {}, t("Tell these 16 digits to nobody")), digits),
     paragraphs(
       t(
-        "This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."
+        "These digits are your key. Type them on this page only. The school, teachers and officials will never ask for them. Anyone who asks is a fraudster."
       ),
       slip.key
         ? t("Cross out the old digits: they stop working when you have typed the new digits.")
-        : t("Do not send a photo of the slip."),
+        : t("Do not send anyone a photo of the slip."),
       slip.key && slips.length > 1 && t("Your other slips keep their digits until you change them too.")
     ),
     buttons(
@@ -269,7 +274,9 @@ function typeOnce(slip) {
   const typed = (form) => {
     const digits = typedDigits(form);
     if (digits !== slip.drawn)
-      throw new Wrong(t("The page showed different digits. Correct them on the slip too."), form.elements.digits);
+      throw new Wrong(t(
+        "These are not the digits that the page showed you. Look at them again, and correct them on the slip too."
+      ), form.elements.digits);
     return openWith(slip, digits);
   };
   return question(
@@ -298,7 +305,9 @@ async function openWith(slip, digits) {
     () => lookWith(slip, digits)
   );
   const answer = await unlessRefused(asked, null);
-  if (!answer) throw new Wrong(t("The school does not know this slip, or it no longer works. Ask for a new one."));
+  if (!answer) throw new Wrong(t(
+    "This slip is not registered with the school, or no longer works. Ask for a new one."
+  ));
   const isOurs = !answer.opened && !answer.other_opened && (slip.digits === digits || (await lookWith(slip, digits)));
   slip.drawn = "";
   if (!isOurs) return goToSlip(slip); // somebody was faster

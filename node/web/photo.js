@@ -13,7 +13,7 @@ const PHOTO_QUALITIES = [0.7, 0.5];
 // Returns the image in a file input. The page's policy allows data: addresses, and no blob: addresses.
 function readPicture(input) {
   return new Promise((resolve, reject) => {
-    const unusable = t("This file is not a picture that can be used. Take a photo instead.");
+    const unusable = t("This file cannot be opened as a picture. Take a photo instead.");
     const error = () => reject(new Wrong(unusable, input));
     const image = el("img", {load: () => resolve(image), error});
     const reader = new FileReader();

@@ -72,7 +72,10 @@ function proposalForm(slip, draft) {
     cover: [
       childName(slip.child) && el("p", {class: "over"}, childName(slip.child)),
       coverHeading(t("Add an achievement")),
-      soft(t("{school} checks your proposal. It becomes a record once the school signs it.", {school: schoolOf(slip)}))
+      soft(t(
+        "{school} will check your proposal. It becomes a record once the school signs it.",
+        {school: schoolOf(slip)}
+      ))
     ],
     main: form
   };
@@ -129,10 +132,10 @@ function faultOfField({today, proposing: {earliest}}, name, text) {
   const {maxlength} = PROPOSAL_FIELDS[name];
   if (name === "hours") return !/^[1-9]\d{0,3}$/.test(text) && t("Type the hours as a whole number, such as 24.");
   if (name !== "date") return text.length > maxlength && t("This is too long. Please shorten it.");
-  if (!/^\d{4}-\d\d-\d\d$/.test(text) || isNaN(Date.parse(text))) return t("Type the day like this: 2026-11-14.");
-  if (text > today) return t("This day is in the future.");
+  if (!/^\d{4}-\d\d-\d\d$/.test(text) || isNaN(Date.parse(text))) return t("Type the date like this: 2026-11-14.");
+  if (text > today) return t("This date is in the future.");
   const tooEarly = t(
-    "The school can record achievements only from {day}, when it enrolled the child. If that day is wrong, tell the school office.",
+    "The school can record achievements only from {day}, when it enrolled the child. If that date is wrong, tell the school office.",
     {day: dayText(earliest)}
   );
   return text < earliest && tooEarly;
@@ -148,7 +151,7 @@ function photoCard(draft) {
   const take = async () => input.files.length && show(await readPicture(input), 0, "photo");
   const attributes = {type: "file", accept: "image/*", id: "photo", name: "photo", class: "unseen"};
   const input = el("input", Object.assign(attributes, {change: () => busy(take)}));
-  const advice = soft(t("Show the whole paper, and no people."));
+  const advice = soft(t("The photo should show the whole document, and no people."));
   if (!draft.photo) {
     const choose = el("label", {class: "button"}, input, icon("plus"), t("Take or choose a photo"));
     return el("div", {class: "card pad stack field"}, el("b", {}, t("Photo of the diploma")), advice, choose);

@@ -13,12 +13,16 @@
 /* exported addButton, openedProposals, proposalsSection, sendProposal, whyNoProposal */
 
 const PROPOSAL_LIMITS = {
-  left: n("The child has left {school}, so it takes no more proposals."),
-  no_recording: n("Your family has told {school} not to record achievements. To add one, undo that first."),
+  left: n("The child has left {school}, so that school no longer accepts your proposals."),
+  no_recording: n(
+    "Your family has told {school} not to record achievements. To add an achievement, undo that restriction first."
+  ),
   no_desk: n("Is an achievement missing? Take the diploma to the office of {school}, and ask them to record it."),
-  muted: n("{school} takes no more proposals from this slip. Please talk to the school office."),
+  muted: n("{school} no longer accepts proposals from this slip. Please talk to the school office."),
   undecided: n("Too many of your proposals are waiting. Wait until {school} answers, or take one back."),
-  yearly: n("This slip has sent as many proposals as it can in a year. Take the diploma to the office of {school}."),
+  yearly: n(
+    "You have reached the yearly limit of proposals for this slip. Take the diploma to the office of {school}."
+  ),
   full: n("{school} has too many proposals waiting. Try again in a few days, or take the diploma to the office."),
   desk_changed: n("Somebody else at {school} now receives the proposals. Please send yours once more.")
 };
@@ -36,13 +40,13 @@ const PROPOSAL_REASONS = {
   duplicate: n("This achievement is already recorded."),
   too_early: n("It dates from before the child was enrolled at this school."),
   not_kept: n("The school does not record achievements of this kind."),
-  muted: n("The school takes no more proposals from this slip."),
-  desk: n("The person who received proposals at the school no longer does."),
-  restored: n("It was lost when the school's computer was restored."),
+  muted: n("The school no longer accepts proposals from this slip."),
+  desk: n("The member of staff to whom it was sent no longer handles proposals."),
+  restored: n("The proposal was lost when the school's computer was restored."),
   expired: n("Nobody at the school answered within 90 days."),
   no_recording: n("Your family told the school not to record achievements."),
   erasure: n("Your family asked to have records erased."),
-  digits: n("This slip got new digits."),
+  digits: n("The 16 digits of this slip were changed."),
   left: n("The child has left the school.")
 };
 const FINAL_REASONS = ["duplicate", "too_early", "not_kept", "muted"]; // sending the same again would not help
@@ -184,7 +188,9 @@ async function sendProposal(slip, {kind, photo, replaces}, fields) {
       t("{school} will check it, and may ask to see the original. Its answer will appear in the portfolio.", {
         school: schoolOf(slip)
       }),
-      t("This page does not keep the photo. Save the copy if you want to show later which paper was recorded.")
+      t(
+        "This page does not keep the photo. Save a copy if you may need to show later which document the record is based on."
+      )
     ),
     buttons(button(t("Save this copy"), () => savePhoto(photo))),
     back()
@@ -226,7 +232,7 @@ async function takeBack(slip, proposal) {
   const {state} = await destroyProposal(slip, proposal);
   done(() =>
     state === "recorded"
-      ? [t("The school has already recorded it"), t("You find the record in the portfolio, and can have it erased.")]
+      ? [t("The school has already recorded it"), t("The record is in the portfolio. You can ask to have it erased.")]
       : [t("The proposal is deleted")]
   );
 }

@@ -11,7 +11,7 @@
 /* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
 /* exported isShowingForbidden, looked, share, whoText */
 
-const UNTOLD = n("somebody to whom another slip shows records");
+const UNTOLD = n("a recipient chosen by the holder of another slip");
 
 function isShowingForbidden({seen}) {
   return seen.records.some(({fields, state}) => fields.scope === "showing" && state === "live");
@@ -21,7 +21,7 @@ function share(slip) {
   if (!isShowingForbidden(slip)) return shareStep(slip, []);
   return [
     heading(t("You have forbidden showing the records")),
-    paragraphs(t("Undo that first, then you can share some of them.")),
+    paragraphs(t("To share records, undo that restriction first.")),
     back()
   ];
 }
@@ -38,8 +38,10 @@ function shareStep(slip, said) {
   ];
   const [title, legend, type, options] = steps[said.length]();
   const advice = paragraphs(
-    t("Choose the office that asked you. If you share nothing, nothing changes."),
-    t("Holders of other slips see that you share, but not with whom. Nobody is told if you save a file.")
+    t("Choose the office that asked you for the records. If you share nothing, nothing changes."),
+    t(
+      "Anyone with another slip for this child can see that you are sharing records, but not with whom. Nobody is told if you save a file."
+    )
   );
   const list = choices(type, legend, options);
   const content = said.length ? list : [advice, list, slip.seen.shares.map((earlier) => earlierShare(slip, earlier))];
@@ -59,7 +61,7 @@ function earlierShare(slip, {record, ended, keeping}) {
       fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNTOLD)
     ],
     [t("Until"), dayText(ended || fields.valid_until)],
-    [t("Still has notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
+    [t("Has not yet confirmed destroying notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
   ]);
 }
 
@@ -100,9 +102,9 @@ function numberToTell(slip, number, recipient) {
     heading(t("Give them this number")),
     el("p", {class: "tell"}, el("strong", {}, t("For {recipient}", {recipient: agencyTitle(recipient)})), halves),
     paragraphs(
-      t("They do not need your 16 digits from the slip. If they ask for those, hang up."),
-      t("Tell them too that the records are at “{agency}”.", {agency: slip.seen.about.registered_by}),
-      t("Write it down now: it is not shown again. Without it nobody sees anything.")
+      t("They do not need the 16 digits from your slip. If they ask for those, hang up."),
+      t("Also tell them that the records are kept by “{agency}”.", {agency: slip.seen.about.registered_by}),
+      t("Write the number down now: it will not be shown again. Without it the recipient cannot see the records.")
     ),
     back()
   ];
@@ -116,7 +118,7 @@ function whoText({role, about}) {
 
 function looked(slip) {
   const {looks, keys, key: own, visits} = slip.seen;
-  const hourly = (hour) => t("{hour}, within the hour", {hour: hourText(hour)});
+  const hourly = (hour) => t("during the hour from {hour}", {hour: hourText(hour)});
   const copied = t("to copy the school's own records to a school computer that lacked them, such as a new one");
   const lookFacts = (access) => [
     el("h2", {}, capital(whoText(access))),
@@ -131,7 +133,7 @@ function looked(slip) {
   ];
   const keyRow = (key) => {
     const title = slipText(key) + (key.slip === own.slip ? " (" + t("this one") + ")" : "");
-    const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("ended by the school")];
+    const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("cancelled by the school")];
     return row([
       el("b", {}, title),
       soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))
@@ -143,7 +145,7 @@ function looked(slip) {
     paragraphs(
       t("The school works with copies of its own records. This list does not show who looks at the copies."),
       looks.length
-        ? t("To ask why, give the school this number. The school has to answer.")
+        ? t("To ask why someone looked, give the school the number shown below. The school has to answer.")
         : t("Nobody else has looked yet.")
     ),
     looks

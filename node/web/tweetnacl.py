@@ -52,7 +52,7 @@ def library_warnings() -> list[str]:
         return []
     return [
         Sentence(
-            "this installation lacks TweetNaCl, so the families' page works only in browsers of 2025 or "
-            "later. As the user who installed pledger, type: pledger node tweetnacl"
+            "TweetNaCl is not installed, so the families' page works only in browsers from 2025 or later. "
+            "As the user who installed pledger, type: pledger node tweetnacl"
         )
     ]

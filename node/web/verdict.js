@@ -13,8 +13,8 @@
 const FAILURES = {
   silent: n("{agency} did not answer, so its records are missing."),
   ended: n("The records at {agency} are no longer shown."),
-  refused: n("One part of the link was refused: {agency} does not confirm it."),
-  unknown: n("One part of the link was refused: it names an agency that cannot be checked from here.")
+  refused: n("One part of the link was rejected: {agency} does not confirm it."),
+  unknown: n("One part of the link was rejected: it names an agency that cannot be checked from here.")
 };
 
 function marksOfYear(part, year) {
@@ -58,7 +58,7 @@ function shortcomings(reading) {
     translated(FAILURES[why], {agency: agencyTitle(agency)})
   ]);
   if (!failures.length && !parts.some((part) => part.records.length)) {
-    found.push([t("No longer in force"), t("None of the chosen records can be shown any more.")]);
+    found.push([t("No longer valid"), t("None of the chosen records can be shown any more.")]);
   }
   if (!namesAgree(reading)) {
     const names = parts.map(({name, about}) => name + " (" + organisationTitle(about) + ")").join("; ");
@@ -69,7 +69,7 @@ function shortcomings(reading) {
   }
   const repeats = repeatsIn(reading);
   if (repeats) {
-    found.push([t("Genuine, but records are repeated"), t("Repetitions of a record: {size}.", {size: repeats})]);
+    found.push([t("Genuine, but records are repeated"), t("Duplicate records: {size}.", {size: repeats})]);
   }
   const fewer =
     unshown === 1
@@ -79,12 +79,15 @@ function shortcomings(reading) {
     found.push([fewer, yearText(year.period) + ": " + marksCountText(marks.length, year.held) + "."]);
   }
   for (const {year} of years.filter(({year}) => year.has_gaps)) {
-    const text = t("{year}: the school may have given more marks than it holds.", {year: yearText(year.period)});
+    const text = t(
+      "{year}: the school may have given other marks that were not recorded or have been erased.",
+      {year: yearText(year.period)}
+    );
     found.push([t("Genuine, but marks may be missing"), text]);
   }
   if (ended) {
     found.push([
-      t("Genuine, but not all of it is in force any more"),
+      t("Genuine, but some records are no longer valid"),
       t("Chosen records that are no longer shown: {size}.", {size: ended})
     ]);
   }
@@ -97,14 +100,16 @@ function verdict(reading) {
   const missing = paragraphs(found.map(([, text]) => text));
   const isCombined = reading.parts.length > 1;
   const oneChild =
-    isCombined && namesAgree(reading) && t("The names agree. That this is one child is the family's statement.");
+    isCombined && namesAgree(reading) && t(
+      "The names match, but only the family vouches that these records are about the same child."
+    );
   const when = dateText(reading.checkedAt, {month: "short", hour: "2-digit", minute: "2-digit"});
   const onScreen = note(
     (found.length ? "wait" : "good") + " verdict screen",
     el("strong", {}, found.length ? found[0][0] : t("These records are genuine")),
     missing,
     paragraphs(
-      oneChild || (!found.length && t("They are held under this name.")),
+      oneChild || (!found.length && t("They were recorded under the name shown above.")),
       reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})
     ),
     reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again)

@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.long]
 BORN = datetime.datetime.now(datetime.UTC).year - 4
 """The child was born in January of this year, so she turns five next January."""
 WITHHELD = "A former school does not show what clubs"
-EXPIRED = "Each record is destroyed when its time of keeping ends"
+EXPIRED = "Each record is destroyed when its retention period ends"
 OFFER = "Show the records from"
 
 

@@ -130,7 +130,10 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         assert phone.one("a[target=_blank]").get_attribute("href") == address
 
         assert verdict(phone, address) == ("green", say(GREEN))
-        assert say("The names agree. That this is one child is the family's statement.") in phone.text
+        assert (
+            say("The names match, but only the family vouches that these records are about the same child.")
+            in phone.text
+        )
         judge()
         paper = printed(phone)
     assert (paper.sheets, paper.codes, paper.has_amber) == ([(210, 297)], [address], False)
@@ -168,10 +171,12 @@ def test_a_link_is_sent_again_and_ended_everywhere_also_after_new_digits(
     assert len(phone.texts("main button")) == 1
     phone.press_row("Grandma", "Grandma")
     assert phone.one(".address").text == address
-    phone.press("End it", "End it?")
+    phone.press("Disable the link", "Disable this link?")
     with county.stopped("music"):
-        phone.press("End it", "It has ended")
-    assert f"The part at {TITLES['music']} may still work" in phone.text and TITLES["sport"] not in phone.text
+        phone.press("Disable the link", "The link is disabled")
+    assert (
+        f"may still see the records at {TITLES['music']}" in phone.text and TITLES["sport"] not in phone.text
+    )
     assert (len(club.ask("see")["links"]), len(music.ask("see")["links"])) == (0, 1)
     assert checked(phone, address) == "No longer checkable"
     assert phone.complaints(but=["ERR_CONNECTION_REFUSED"]) == []
@@ -199,7 +204,7 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
     assert "Star Reader" in phone.text
     saved = phone.run("return location.href")
     phone.press("Share or print", "What do you want to show?")
-    assert "Moved for safety? Leave it out." in phone.text
+    assert "Moved for safety? Leave this school out:" in phone.text
     phone.press("Show nothing", NAME)
     assert verdict(phone, make_link(phone, "with")) == ("green", GREEN) and FORMER in phone.text
     told, size = " ".join(heard), len(heard)
@@ -259,7 +264,7 @@ def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
         stranger.part(school, name=NAME, salt_end=b"Anna "),
     ):
         assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
-        assert "was refused" in phone.text and "2nd place" not in phone.text
+        assert "was rejected" in phone.text and "2nd place" not in phone.text
     nested = school.check_address(club.part(school, parts=[music.part(school)]))
     assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
     for forged in (school.check_address(name="Another Child"), school.check_address(twice, twice)):
@@ -273,7 +278,7 @@ def test_no_reader_lists_the_part_of_a_namesakes_link(phone: Browser, county: Co
     part = club.part(namesake)
     assert verdict(phone, namesake.check_address(part)) == ("green", GREEN)
     assert verdict(phone, county.slip("council").check_address(part)) == ("amber", "Only partly checked")
-    assert "was refused" in phone.text and "2nd place" not in phone.text
+    assert "was rejected" in phone.text and "2nd place" not in phone.text
 
 
 def test_no_family_wins_a_prize_twice_by_two_parts(phone: Browser, county: County) -> None:
@@ -320,7 +325,7 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
         lies.clear()
         lies |= lie
         assert verdict(phone, address) == ("amber", "Only partly checked"), lie
-        assert "was refused" in phone.text and "Silver" in phone.text
+        assert "was rejected" in phone.text and "Silver" in phone.text
 
 
 def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
@@ -357,7 +362,7 @@ def test_a_file_is_compared_with_the_scan_on_both_pages(
 ) -> None:
     def compare() -> None:
         for content, said in (
-            (SCAN + b"!", "This is another file."),
+            (SCAN + b"!", "This is not the file that was recorded."),
             (SCAN, "This is the file that was recorded."),
         ):
             path = tmp_path / f"{len(content)}.pdf"

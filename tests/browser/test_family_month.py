@@ -96,7 +96,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.press("Something here is wrong", "What is wrong with this record?")
     good = in_language(texts()["word"]["value"]["4"], mother.language)
     browser.choose(say("should be {value}", value=f"4 ({good})"))
-    mother.press("Say that it is wrong", "It is marked as disputed")
+    mother.press("Report the mistake", "The record is marked as disputed")
 
     father = replace(mother, slip=further_slip(clerk, tmp_path), digits="")
     window = sit(clerk, mother.language)
@@ -115,7 +115,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
 
     mother.open()
     day = browser.run("return dayText(arguments[0])", now().date().isoformat())
-    answer = say("disputed; the school answered on {day} that it is right", day=day)
+    answer = say("disputed; the school replied on {day} that the record is correct", day=day)
     assert answer in browser.text
 
     mother.press("Hide or erase records", "Hide or erase records")
@@ -126,10 +126,10 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.press("Continue", "Erase this?")
     mother.press("Erase", "The records are hidden")
     mother.press("Back", "Records of your child")
-    assert say("hidden; destroyed when the other parent agrees") in browser.text
+    assert say("hidden; will be destroyed when the other parent agrees") in browser.text
     father.open()
     mother.press("Agree", "Have these records erased?")
     mother.press("Agree", "You have agreed")
     mother.press("Back", "Records of your child")
     on = browser.run("return dayText(daysAfter(arguments[0], 7))", now().date().isoformat())
-    assert say("hidden, destroyed on {day}", day=on) in browser.text
+    assert say("hidden; will be destroyed on {day}", day=on) in browser.text

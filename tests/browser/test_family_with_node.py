@@ -61,12 +61,12 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     open_subject(browser, "math")
     browser.press("Something here is wrong", "What is wrong with this record?")
     browser.choose("should be 4 (good)")
-    browser.press("Say that it is wrong", "It is marked as disputed")
+    browser.press("Report the mistake", "The record is marked as disputed")
     browser.press("Back", HOME)
     assert marks(browser) == {"disputed"}
     begin(browser, "Say no", "What do you want to forbid?")
     choose_first(browser, "Continue", "Forbid this?")
-    browser.press("Forbid it", "It is forbidden")
+    browser.press("Forbid it", "The restriction now applies")
     browser.press("Back", HOME)
     undo_all(browser)
     assert marks(browser) == set()
@@ -80,7 +80,7 @@ def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tm
     open_first(browser, address)
     begin(browser, "Download", "Save everything as a file?")
     browser.press("Save the file", "The file is saved")
-    assert "has signed it" in browser.text
+    assert "has signed the file" in browser.text
     held = parse_saved(browser.saved("records-*.json").read_bytes())
     assert held.inventory is not None and held.inventory.count == len(held.records)
 
@@ -103,7 +103,7 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
     browser.wait_heading(DIGITS_ASKED)
     browser.type("digits", old)
     browser.press("Show the records")
-    browser.wait_error("do not belong to slip")
+    browser.wait_error("do not match slip")
     browser.type("digits", digits)
     browser.press("Show the records", HOME)
     assert browser.complaints(but=["403"]) == []
@@ -128,16 +128,19 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     at_rest([node])
     browser.open(address)
     type_digits(browser, digits)
-    assert "was restored on" in browser.text and "You can still say no" in browser.text
+    assert "was restored on" in browser.text and "You can still restrict the records" in browser.text
     assert "Undo" in browser.buttons and "math" not in browser.text
     begin(browser, "Say no", "What do you want to forbid?")
     choose_first(browser, "Continue", "Forbid this?")
-    browser.press("Forbid it", "It is forbidden")
+    browser.press("Forbid it", "The restriction now applies")
     with at_work(clerk_of(agency, tmp_path / "clerk")) as session:
         session.ask(partial(say_resent, session.ask(ask_losses)))
     browser.open(address)
     type_digits(browser, digits)
-    assert "Please repeat" in browser.text and "not destroyed unless you ask again" in browser.text
+    assert (
+        "Please make them again" in browser.text
+        and "will not be destroyed unless you ask again" in browser.text
+    )
     browser.press("Ask again", "Erase this?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)

@@ -538,7 +538,7 @@ def test_staff_cannot_misuse_the_sending_again(district: District) -> None:
             session.ask(lambda asker: ask_staff(name, arguments, asker))
         return str(caught.value)
 
-    assert "only the last signer" in refusal(colleague, "resend", again)
+    assert "only by the person who signed it last" in refusal(colleague, "resend", again)
     assert "only staff of the school" in refusal(other, "slips", {"school": "school-1"})
     assert "restored again" in refusal(colleague, "resent", {"loss": bytes(32)})
     assert "has changed" in refusal(colleague, "confirm_slips", {"school": "school-1", "digest": bytes(32)})
@@ -549,7 +549,7 @@ def test_staff_cannot_misuse_the_sending_again(district: District) -> None:
             old = sign_as(ending, replace(asker, now_ms=asker.now_ms - 30 * MS_PER_DAY))
             return ask_staff("resend", {"requests": [[[old.raw, old.signature], None]]}, asker)
 
-        with pytest.raises(ProblemAnswer, match="signed anew"):
+        with pytest.raises(ProblemAnswer, match="must be signed again"):
             session.ask(backdated)
     catch_up(district.clerk)
     assert "already" in refusal(district.clerk, "resend", again)

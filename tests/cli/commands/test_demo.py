@@ -226,9 +226,9 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     if not page:
         pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
     # Both awards, and the wish to erase them. The form no longer speaks for the slip, which was opened.
-    assert "Nothing is destroyed without you." in page["home"], page["home"]
-    assert page["home"].count("hidden; destroyed only if you agree") == 3, page["home"]
-    assert page["records"].count("to have something erased") == private["erasures"] == 1
+    assert "Nothing will be destroyed unless you agree." in page["home"], page["home"]
+    assert page["home"].count("hidden; will be destroyed only if you agree") == 3, page["home"]
+    assert page["records"].count("to have records erased") == private["erasures"] == 1
     assert page["records"].count("Withdrawal of a consent") == private["withdrawals"] == 1
     assert page["looks"].splitlines().count("Answer") == private["accesses"] > 0, page["looks"]
     recipient = RUSSIA.schools["centre"].agency_title

@@ -133,7 +133,7 @@ def test_a_restored_copy_never_gives_out_a_lost_number(database: SqliteDatabase,
 def test_another_master_key_opens_nothing_and_says_so(database: SqliteDatabase) -> None:
     """A wrong key file is found at the start, not at the first read."""
     open_store(database)
-    with pytest.raises(StoreError, match=r"keys\.db: the master key of this node does not open it"):
+    with pytest.raises(StoreError, match=r"keys\.db: this node's master key cannot decrypt the file"):
         open_store(database, master=b"x" * 32)
     with pytest.raises(Malformed):
         open_store(database, master=b"short")
@@ -168,7 +168,7 @@ def test_a_changed_row_is_noticed(database: SqliteDatabase) -> None:
 @pytest.mark.parametrize("source", [lambda count: bytes(count), lambda count: b"\x07" * count])
 def test_a_broken_random_source_makes_no_keys(database: SqliteDatabase, source: datakeys.Random) -> None:
     store = KeyStore(database, WrappingKeys(database.path.with_name("keys.db.key"), MASTER, source), source)
-    with pytest.raises(StoreError, match="random source"):
+    with pytest.raises(StoreError, match="random number generator"):
         store.new_keys(1)
     assert database.rows("SELECT count(*) FROM data_keys") == [(0,)]
 

@@ -493,7 +493,7 @@ def test_a_key_database_of_another_node_is_refused(node: NodeStores) -> None:
     node.put(node.entry(0, [pseudonym(1)]))
     node.close()
     (node.folder / "keys.db").unlink()
-    with pytest.raises(StoreError, match=r"log\.db: the key database is new or another node's; put the one"):
+    with pytest.raises(StoreError, match=r"log\.db: the key database is new or belongs to another node"):
         node.open()
 
 
@@ -587,7 +587,7 @@ def test_a_changed_body_is_an_error_and_never_other_facts(node: NodeStores) -> N
             node.database.write(
                 "UPDATE record SET sealed = ? WHERE record_hash = ?", (changed, record.record_hash)
             )
-        with pytest.raises(StoreError, match=r"log\.db: a body does not open"):
+        with pytest.raises(StoreError, match=r"log\.db: a stored record cannot be decrypted"):
             node.bodies.get(record.record_hash)
 
 

@@ -354,7 +354,7 @@ def test_what_nobody_confirms_lapses_and_is_destroyed(office: OfficeStaff, schoo
     assert isinstance(asked, dict) and asked["until"] == "2026-09-11"
     assert "until" in office.clerk.ask("waiting", number=asked["waits"].hex()[:8])  # type: ignore[operator]
     office.later(8)
-    assert "nothing waits under this number" in str(office.both(asked))
+    assert "no request with this number is waiting" in str(office.both(asked))
     database = school.node.records.requests.access.database
     assert database.rows("SELECT * FROM unconfirmed") == []
 
@@ -365,7 +365,7 @@ def test_no_clerk_fills_the_node_with_what_nobody_confirms(
     """A restriction needs no confirmation, so the limit does not stop a restriction."""
     monkeypatch.setattr(paper, "WAITING_MAX", 3)
     first, *_ = [office.clerk.form(YES, f"form {number}") for number in range(3)]
-    assert isinstance(first, dict) and "wait already" in office.clerk.form(ERASE, "one more")
+    assert isinstance(first, dict) and "already waiting" in office.clerk.form(ERASE, "one more")
     assert "record" in office.clerk.form(NO, "a no")
     assert "record" in office.deputy.ask("confirm", request=first["waits"])
     assert "waits" in office.clerk.form(ERASE, "one more")
@@ -374,7 +374,7 @@ def test_no_clerk_fills_the_node_with_what_nobody_confirms(
 def test_a_confirmed_form_is_not_confirmed_twice(office: OfficeStaff) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(office.both(asked), dict)
-    assert "nothing waits under this number" in str(office.both(asked))
+    assert "no request with this number is waiting" in str(office.both(asked))
     form = {"pseudonym": ANNA[0].pseudonym, "scan": seed("again"), "signed_on": "2026-09-03", "slip": ""}
     request = office.clerk.sign(OfStaff(name="paper", arguments=form | NO))
     assert [office.clerk.post(request).status for _ in range(2)] == [200, 409]

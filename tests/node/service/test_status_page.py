@@ -84,8 +84,8 @@ def test_entries_without_a_quorum_are_not_called_certified(tmp_path: Path) -> No
         assert peer.submit(peer.agency.grant("clerk")) == 200
         net.wait(10)
         text, _ = look(peer)
-        assert "1 entry waits to be certified" in text and "all but 1" in text
-        assert "not the newest entries" in text
+        assert "1 entry is waiting to be certified" in text and "all but 1" in text
+        assert "newest entries not cosigned" in text
 
 
 def test_each_reason_for_a_repair_has_words() -> None:
@@ -103,6 +103,6 @@ def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
         net.wait_for(lambda: other.node.replicas.forks.is_forked(FIRST), 120)
         net.wait(5)
         text, page = look(other)
-        assert "1 log has two histories, and is not repaired yet" in text
+        assert "1 log has forked and is not repaired yet" in text
         [place] = re.findall(r'href="(/log/[^"]*)"', page)
         assert net.run(other.service.answer(Request(method="GET", path=place))).status == 200

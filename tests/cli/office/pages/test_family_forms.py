@@ -78,7 +78,7 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> 
         assert "Сказкина Алёна" in text and "entered for the wrong child: Final mark or exam result" in text
         assert "Confirmed." in office.press("Confirm")
         office.get("classes")
-        assert "nothing waits under this number" in office.press("Show it", waiting=number)
+        assert "no request with this number is waiting" in office.press("Show it", waiting=number)
 
 
 def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:

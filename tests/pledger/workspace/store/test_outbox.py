@@ -293,7 +293,7 @@ def test_a_node_that_does_not_answer_loses_nothing(sender: Sender) -> None:
 def test_entries_before_a_node_s_failure_stay_accepted(sender: Sender) -> None:
     for number in range(3):
         sender.sign(1, number=10 * number)
-    busy = ProblemDocument(status=503, code="node.store", detail="this node does not sequence now")
+    busy = ProblemDocument(status=503, code="node.store", detail="the node is not accepting entries")
     delivery, _ = sender.send("accept", busy, busy)
     assert len(delivery.outcomes) == 1
     assert sorted(sender.states()) == ["accepted", "waiting", "waiting"]

@@ -273,7 +273,7 @@ def test_a_lost_entry_that_is_refused_now_keeps_its_receipt(holder: ReceiptHolde
 
 
 BUSY = format_problem(
-    ProblemDocument(status=503, code="node.store", detail="this node does not sequence now")
+    ProblemDocument(status=503, code="node.store", detail="the node is not accepting entries")
 )
 
 
