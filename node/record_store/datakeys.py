@@ -248,8 +248,8 @@ class KeyStore:
         return mac.digest()
 
     def school_tag(self, name: bytes, purpose: str) -> bytes:
-        """Return the keyed hash under which a table has a school's rows, given its mark or a pupil's
-        pseudonym."""
+        """Return the keyed hash that indexes a school's rows in a table. ``name`` is the school's mark (the
+        hash of its code) or the pseudonym of one of its pupils."""
         return self.identity_tag(name[:MARK_BYTES] * 2, codec.encode([purpose]))
 
     def masked(self, entry_id: bytes, seed: bytes) -> bytes:
@@ -362,7 +362,6 @@ class KeyStore:
         return keys
 
     def _unused_row(self) -> int:
-        """Draw a random, unused row number for a new row of data keys."""
         for _ in range(_DRAWS_MAX):
             row = int.from_bytes(self._random(ROW_BITS // 8), "big")
             if self.database.row("SELECT 1 FROM data_keys WHERE row_number = ?", (row,)) is None:
@@ -404,7 +403,6 @@ class KeyStore:
         return opened
 
     def _decrypt_row(self, row: int, sealed: bytes) -> bytes:
-        """Return the number and the keys in an encrypted row, as bytes."""
         opened = self._unseal(sealed, self._under)
         if len(opened) != 8 + KEYS_PER_ROW * KEY_BYTES or opened[:8] != row.to_bytes(8, "big"):
             raise Damaged(
@@ -416,7 +414,6 @@ class KeyStore:
         return opened
 
     def _blank(self, row: int, slots: Sequence[int]) -> None:
-        """Replace the keys in some slots of a row by zeros."""
         opened = self._open_row(row)
         if opened is None:
             return
@@ -428,7 +425,6 @@ class KeyStore:
         self._write_row(row, bytes(blanked))
 
     def _seal(self, opened: bytes, number: int) -> bytes:
-        """Encrypt ``opened`` with the wrapping key ``number`` and a new nonce."""
         key = self._wrapping.key(number)
         assert key is not None, "no key is destroyed while rows are written with it"
         return crypto.lock(key, opened, self._random(NONCE_BYTES))

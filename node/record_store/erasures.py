@@ -33,10 +33,9 @@ _TORN_LINE = re.compile(
     rb"([a-z]{0,8}|(record|misfiled) ([0-9a-f]{0,64}|[0-9a-f]{64} [0-9a-f]{0,7})"
     rb"|key ([0-9a-f]{0,16}|[0-9a-f]{16} [0-9a-f]{0,7}))\0*\n?"
 )
-"""The start of a line, as a power cut leaves it. No erasure was carried out for such a line."""
+"""Matches a partial line left by a power cut. No erasure was carried out for such a line."""
 _BEFORE_BYTES = 96
-"""Bytes before a mark that are compared, more than a line, to notice that a journal was replaced by
-another."""
+"""Number of bytes before a position that are compared to detect a replaced journal; more than one line."""
 
 
 class JournalPosition(NamedTuple):
@@ -96,7 +95,6 @@ class ErasureJournal:
             )
 
     def _lines(self) -> Iterator[bytes]:
-        """Yield the lines of the journal, each with its end."""
         with disk_errors(self._path):
             if self._path.exists():
                 with self._path.open("rb") as file:
@@ -143,7 +141,6 @@ class ErasureJournal:
         )
 
     def _read(self, start: int, count: int = -1) -> bytes:
-        """Return ``count`` bytes of the journal from offset ``start`` on, or all."""
         with disk_errors(self._path):
             if not self._path.exists():
                 return b""

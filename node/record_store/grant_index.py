@@ -29,7 +29,10 @@ SCHEMA = Schema(
 
 
 class GrantIndex:
-    """The granted keys of each school or issuer. ``mark`` is `ledger.records.rights.mark_of` its code."""
+    """An index of the staff keys granted at each school or issuer.
+
+    A ``mark`` is the hash of the school's code (`ledger.records.rights.mark_of`).
+    """
 
     def __init__(self, database: Database, data_keys: KeyStore, bodies: BodyStore) -> None:
         self._database = database
@@ -49,7 +52,8 @@ class GrantIndex:
                 self._newest_at = None
 
     def complete(self, authority: Authority) -> None:
-        """Index durably the grants that an older version has stored, or that a repair has brought."""
+        """Index and commit any grants that are missing: those stored by an older version, or added by a
+        repair."""
         known = set(self._database.column("SELECT name FROM school_grant"))
         grants = (placed.grant for of_key in authority.grants.values() for placed in of_key)
         if missing := [grant for grant in grants if self._name_of(grant) not in known]:

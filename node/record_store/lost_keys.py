@@ -89,10 +89,11 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 
 
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:
-    """Yield the entries of a log of which this node has only the leaf. ``state`` is the end of the log.
+    """Yield the ids of a log's entries whose private contents this node lacks. ``state`` is the end of the
+    log.
 
-    The entries came back from other agencies. Entries of the node itself and of former registrars are left
-    out, because nobody can send their content.
+    Such entries were recovered from other agencies' copies. Entries of the node itself and of former
+    registrars are left out, because nobody can resend their contents.
     """
     *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
     gone = _system_keys(state).union(*earlier) - current

@@ -34,7 +34,7 @@ from node.store.log_state import BranchPrefix, StoredLogs
 from node.store.logs import MAIN, LogStore
 
 MARK_BYTES = 8
-"""Length of a mark: two histories of a log do not have the same mark by chance."""
+"""Length of the hash from `MovedRecords.mark`: long enough that two histories do not collide by chance."""
 PLACES_MAX = 4096
 """Most places for which the author is cached: enough for a commit or a page of questions."""
 ERAS_MAX = 64
@@ -197,7 +197,6 @@ class _PortfolioHistory:
     def __init__(
         self, logs: MovedRecords, record_schema: RecordSchema, written: Sequence[StoredRecord]
     ) -> None:
-        """Take ``written``, the stored records of a single pupil, and begin with an empty cache."""
         self._logs = logs
         self._record_schema = record_schema
         self._written = written

@@ -1,7 +1,7 @@
-"""Stores families' proposals, each school's desk, and the slips that a desk has muted.
+"""Stores families' proposals, the key that receives them at each school (its desk), and blocked slips.
 
-A proposal has two rows, each under a data key of its own: a small one with its state, and its content, which
-exists only while the proposal waits. The open columns have only random ids, days and blind tags.
+A proposal has two rows, each with its own data key: a small row with its state, and its content, which exists
+only until the proposal is answered. The unencrypted columns have only random ids, days and blind tags.
 
 Every data key of a proposal is written into the erasure journal before it is erased. So a restored database
 does not bring the proposal back, and the wrapping key expires as after the erasure of a record.
@@ -47,7 +47,7 @@ SCHEMA = Schema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Proposal:
-    """All that the node can read of a proposal."""
+    """The metadata of a family's proposal. The node cannot decrypt its content."""
 
     id: bytes
     pseudonym: bytes
@@ -97,7 +97,7 @@ class ProposalStore:
         return [proposal for proposal in found if (proposal.pseudonym, proposal.slip) == (pseudonym, slip)]
 
     def content(self, proposal_id: bytes) -> bytes | None:
-        """Return what the family has sealed to the desk; None unless the proposal waits."""
+        """Return a proposal's content, encrypted to the receiving clerk; None unless it is waiting."""
         rows = self._table("proposal_content").find("id = ?", proposal_id, skips_erased=True)
         return next((content for (content, _), _ in rows), None)
 
@@ -148,12 +148,12 @@ class ProposalStore:
         return bool(rows)
 
     def desk_of(self, school: bytes, loss: bytes) -> bytes:
-        """Return the key that a school has made its desk since the loss with this id; else no bytes."""
+        """Return the key that receives a school's proposals, if it was set since this data loss; else b""."""
         rows = self._table("desk").find("school = ?", self._school_tag(school), skips_erased=True)
         return next((key for (key, since), _ in rows if since == loss), b"")
 
     def set_desk(self, school: bytes, key: bytes, loss: bytes) -> None:
-        """Store a school's desk durably. With no bytes as ``key``, forget the desk and the muted slips."""
+        """Store durably which key receives a school's proposals. b"" removes it and unblocks all slips."""
         tag = self._school_tag(school)
         self._table("desk").destroy("school = ?", tag, is_urgent=False)
         if key:
@@ -163,17 +163,17 @@ class ProposalStore:
             self._table("muted_slip").destroy("school = ?", tag, is_urgent=False)
 
     def is_muted(self, pseudonym: bytes, slip: str) -> bool:
-        """Return whether the desk has muted a slip."""
+        """Return whether the school has blocked proposals from a slip."""
         owner = self._owner_tag(pseudonym, slip)
         return bool(self._table("muted_slip").find("owner = ?", owner, skips_erased=True))
 
     def muted_at(self, school: bytes) -> list[tuple[bytes, str]]:
-        """Return the pseudonym and the slip's id for each muted slip of a school."""
+        """Return the pseudonym and id of each slip from which a school has blocked proposals."""
         rows = self._table("muted_slip").find("school = ?", self._school_tag(school), skips_erased=True)
         return sorted((pseudonym, slip.decode()) for (pseudonym, slip), _ in rows)
 
     def set_muted(self, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
-        """Store durably whether a slip is muted."""
+        """Store durably whether proposals from a slip are blocked."""
         table, owner = self._table("muted_slip"), self._owner_tag(pseudonym, slip)
         table.destroy("owner = ?", owner, is_urgent=False)
         if is_muted:

@@ -51,7 +51,7 @@ class Summaries:
         return {tag: summary.rstrip(b"\x00")[:-1] for tag, summary in zip(tags_found, opened, strict=True)}
 
     def forget(self) -> None:
-        """Let no stored summary count any more, because data has changed that some of them depend on.
+        """Invalidate all stored summaries, because data that some of them depend on has changed.
 
         Call this inside a transaction.
         """

@@ -62,7 +62,6 @@ def _shorten_head(head: bytes) -> bytes:
 
 
 def _replaced(data: bytes, words: list[tuple[bytes, bytes]]) -> bytes:
-    """Replace each long byte string in ``words`` by its short form."""
     for long, short in words:
         data = data.replace(long, short)
     return data

@@ -47,7 +47,7 @@ class Stores(LogStores):
         self.losses = Losses(self.database, self.data_keys)
 
     def renew_lease(self) -> bool:
-        """Give a sign of life to the processes that stand by; return whether this process is still the node.
+        """Renew the lease, so that standby processes do not take over; return whether this process holds it.
 
         The answer is False if another process has taken over, or if a connection broke: then the data in
         memory may be out of date.
@@ -77,7 +77,10 @@ class Stores(LogStores):
             self.keys_database.maintain()
 
     def run_impatiently(self, function: Callable[..., Result], *arguments: object) -> Result:
-        """Call a function whose checkpoints hardly wait for a backup, because they are tried again later."""
+        """Call a function with a short timeout for database checkpoints, which a running backup may block.
+
+        A checkpoint that times out is retried later.
+        """
         with self.database.impatient(), self.keys_database.impatient():
             return function(*arguments)
 

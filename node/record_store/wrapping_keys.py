@@ -93,7 +93,6 @@ class WrappingKeys:
                 self._keys = self._read(self.path)
 
     def _read(self, path: Path) -> tuple[WrappingKey, ...]:
-        """Return the keys in a file."""
         try:
             opened = crypto.unlock(self.master, _content(path)[:-_NUMBER_BYTES])
             match codec.decode(opened):
@@ -110,7 +109,8 @@ class WrappingKeys:
         self._write((*self._keys, new))
 
     def note_erased(self, erased: int, day: int) -> None:
-        """Store ``day`` if it has the first erasure under the newest key. This starts the key's expiry."""
+        """Store ``day`` as the day of the first erasure under the newest key, if it is. This starts the
+        countdown to the key's replacement."""
         newest = self._keys[-1]
         if not newest.erased_on and newest.begun_at != erased:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))

@@ -1,1 +1,1 @@
-"""Shows and erases private records, and writes down who has read them."""
+"""Shows and erases private records, and logs who has read them."""

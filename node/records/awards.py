@@ -32,7 +32,7 @@ from node.turns import Steps
 
 STATUS_PATH = "/award/status/"
 LIST_DAYS = 7
-"""Days for which a status list is valid. A node may be away for so long."""
+"""Days for which a revocation list is valid, so a node may be offline for that long."""
 _HOURS_A_DAY = 24
 
 SCHEMA = Schema(
@@ -58,7 +58,7 @@ class Awards:
     stolen_keys: frozenset[bytes]
     """Stolen node keys, whose signatures prove nothing any more."""
     _lists: dict[int, tuple[tuple[int, bytes], Document]] = field(default_factory=dict, init=False)
-    """The signed lists that have awards, by number, each after its hour and the key that signed it."""
+    """Cache of the non-empty signed revocation lists by number, each with its hour and signing key."""
     _checked_hour: int = field(default=0, init=False)
     """The hour (since 1970) of the last search for outdated awards; 0 after a start."""
     _count: int = field(init=False)

@@ -45,7 +45,7 @@ class Disputes:
         self._cache: dict[bytes, _Cached] = {}
 
     def at_schools(self, access: RecordAccess, marks: Iterable[bytes]) -> Iterator[Dispute]:
-        """Yield the disputes in the portfolios of the schools with these marks."""
+        """Yield the open disputes at the schools with these marks (hashes of the schools' codes)."""
         for alias in (OBJECTIONS_ALIAS + mark.hex() for mark in marks):
             objections = access.all_found_by(alias)
             by_hash = {objection.hash: objection for objection in objections}

@@ -1,7 +1,7 @@
-"""Remembers for each author which entries have lost records lately.
+"""Remembers, for each author, the entries from which records were erased recently.
 
-The erasure journal (`node.record_store.erasures`) has the records of all schools in one list. It is read here
-once, so that no office has to read what other schools have erased.
+The erasure journal (`node.record_store.erasures`) lists the records of all schools together. It is indexed
+here once, so that no school's request has to read through other schools' erasures.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from ledger.log.leaf import Leaf
 from node.record_store.erasures import ErasureJournal, JournalPosition
 
 NEW_BYTES_MAX = 256 * 1024
-"""Most of the journal that is read at a time, some 2,700 records. Anything before that is forgotten."""
+"""Maximum bytes of the journal read at a time, about 2,700 records. Anything earlier is dropped."""
 KEPT_BYTES_MAX = 64 * 1024 * 1024
-"""Most of the journal that is remembered, some 700,000 records."""
+"""Maximum bytes of the journal that the index covers, about 700,000 records."""
 
 
 class ErasedEntries:
-    """The entries of the records that the journal lists from the offset `start` on."""
+    """An index of the entries whose records the erasure journal lists from the offset `start` on."""
 
     def __init__(self) -> None:
         self.start = 0
@@ -45,5 +45,6 @@ class ErasedEntries:
             self._end = erased.end
 
     def of(self, authors: Iterable[bytes]) -> dict[bytes, int]:
-        """Map the ids of these authors' entries to an offset before which their last erasure is listed."""
+        """Map the id of each of these authors' entries with an erased record to a journal offset that follows
+        the entry's last erasure."""
         return {name: offset for key in authors for name, offset in self._by_author.get(key, {}).items()}

@@ -27,7 +27,7 @@ from node.records.read import RecordAccess
 
 
 class _Reason(ListForm, frozen=True, kw_only=True):
-    """The note about an erasure."""
+    """The stored justification of an erasure."""
 
     kinds: tuple[str, ...]
     """Kinds of the destroyed records."""
@@ -45,7 +45,7 @@ class ErasureProofs:
     access: RecordAccess
 
     def keep_requested(self, held: PortfolioRecords, doomed: Sequence[Record]) -> None:
-        """Note the family's keys and the requests that cover ``doomed``, before these are destroyed."""
+        """Store the family's keys and erasure requests as proof, before ``doomed`` are destroyed."""
         hashes = {record.hash for record in doomed}
         requests = (act for act in held.live.values() if act.kind == "request" and is_in_force(act, held))
         acts = [act for act in requests if any(record.hash in hashes for record in held.to_erase(act))]
@@ -57,12 +57,12 @@ class ErasureProofs:
         self._keep(doomed[0].pseudonym, _Reason(kinds=kinds, records=names, years=years))
 
     def keep_confirmed(self, withdrawal: Record, confirmation: Envelope) -> None:
-        """Note a colleague's confirmation, before the record that ``withdrawal`` names is destroyed."""
+        """Store a colleague's confirmation as proof, before the withdrawn record is destroyed."""
         signed = confirmation.raw, confirmation.signature
         self._keep(withdrawal.pseudonym, _Reason(kinds=(withdrawal.kind,), confirmation=signed))
 
     def answer(self, asked: Envelope, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
-        """Return the proofs about the portfolios whose pseudonyms are ``joined`` in one byte string."""
+        """Return the erasure proofs for the pupils whose pseudonyms are concatenated in ``joined``."""
         scopes, proofs, told = self.access.admission().scopes_of(author), list[ErasureProof](), list[Record]()
         for pseudonym in _pseudonyms_in(joined):
             for reason in self._reasons_for(pseudonym, scopes):
@@ -104,7 +104,7 @@ class ErasureProofs:
         return groups
 
     def erased_years(self, pseudonym: bytes, kind: str) -> set[str]:
-        """Return the school years of which records of a kind were destroyed for a family; "" is any year."""
+        """Return the school years for which a family had a kind of record destroyed; "" means all years."""
         years = set[str]()
         for reason in self._reasons(pseudonym):
             years.update(year for erased, year in reason.years if erased == kind)
@@ -121,7 +121,8 @@ class ErasureProofs:
         self.access.journal.add_erasure_reason(pseudonym, codec.dump(reason))
 
     def _reasons_for(self, pseudonym: bytes, scopes: Iterable[Scope]) -> Iterator[_Reason]:
-        """Yield the notes about erased records that staff with these rights may hold."""
+        """Yield the justifications of erasures of those kinds of record that staff with these rights may
+        hold."""
         own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
         kinds = self.access.contents.record_schema.kinds
         readable = {

@@ -40,7 +40,7 @@ class Inventories:
         self._access = access
         self._system = system
         self._first = self._at = self._head()
-        self._said: dict[bytes, bytes] = {}
+        self._signed_roots: dict[bytes, bytes] = {}
         """Pseudonym to the records root of the signed inventory, for the state ``_at`` of the log."""
 
     def list_with_proofs(
@@ -69,7 +69,7 @@ class Inventories:
         """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:
-            self._at, self._said = head, {}
+            self._at, self._signed_roots = head, {}
         tag = self._access.data_keys.pseudonym_tag(pseudonym)
         if head == self._first or not self._access.bodies.can_decrypt_all(tag):
             return []
@@ -81,8 +81,8 @@ class Inventories:
             request_id=asked.id,
             head=head,
         )
-        is_said = self._said.setdefault(pseudonym, inventory.records_root) == inventory.records_root
-        return [inventory.raw, inventory.signature] if is_said else []
+        is_same = self._signed_roots.setdefault(pseudonym, inventory.records_root) == inventory.records_root
+        return [inventory.raw, inventory.signature] if is_same else []
 
     def proof_of(self, record: Record) -> bytes | None:
         """Return the proof for outsiders that a record is in this log; None if the log lacks the record."""
@@ -93,10 +93,10 @@ class Inventories:
         return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
     def _entries_in_log(self, pseudonym: bytes) -> Steps[set[bytes]]:
-        """Return the ids of the log's entries about a child, as they are in the last step.
+        """Return the ids of the log's entries about a child, correct as of the last step.
 
-        An entry may be on a branch that the log does not have. A log loses no entry within an era, so each
-        entry is looked up in a step of its own, and only the entries that were not found are looked up again.
+        A stored entry may be on a branch that is not part of the log. A log loses no entry within an era, so
+        each entry is looked up in its own step, and only those that were not found are looked up again.
         """
         sequencer = self._access.sequencer
         origin, found = sequencer.origin, set[bytes]()

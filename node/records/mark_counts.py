@@ -44,9 +44,10 @@ def has_gaps(portfolio: Portfolio, year: str, erased: Set[str]) -> bool:
 
 
 def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
-    """Return whether a family's wish, which lasted until the day ``undone_on``, kept marks of a year out.
+    """Return whether a family's request, in force until ``undone_on``, may have kept a year's marks from
+    being recorded.
 
-    The node refuses marks while a request to erase stands. That counts if the request outlasted its deadline.
+    The node refuses marks while an erasure request is in force. That counts if it outlasted its deadline.
     """
     fields = wish.fields
     if wish.kind == "restriction" and fields.get("scope") == "recording":
@@ -57,6 +58,6 @@ def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
 
 
 def _undone_on(portfolio: Portfolio, wish: Record) -> str:
-    """Return the day (ISO) on which a wish was taken back; a day in the far future if it stands."""
+    """Return the date (ISO) on which a family's request was undone; a far future date if it was not."""
     _, after = portfolio.ended.get(wish.hash, (None, None))
     return "9999-12-31" if after is None or after.request is None else envelope_of(after).day.isoformat()

@@ -1,9 +1,9 @@
-"""Tells a workspace which of its entries have lost records since the last news request.
+"""Tells a workspace from which of its entries records were erased since it last asked.
 
-A cursor names a position in the erasure journal (`node.record_store.erasures`). The position is encrypted,
-because it would show how much other schools erase. A cursor holds only for the same journal, the same rights
-and the same day. After that the workspace asks about all entries once, so any other change at the node
-is known by the next day.
+A cursor is a position in the erasure journal (`node.record_store.erasures`). The position is encrypted,
+because it would show how much other schools erase. A cursor is valid only for the same journal, the same
+rights and the same day. After that the workspace asks about all entries once, so it learns of any other
+change at the node by the next day.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _POSITION_BYTES = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewsCursors:
-    """Makes and reads the cursors of a member of staff on a day."""
+    """Creates and reads one staff member's cursors (positions in the erasure journal) for one day."""
 
     access: RecordAccess
     author: Author
@@ -35,8 +35,8 @@ class NewsCursors:
         return self._format(journal.position_at(journal.size))
 
     def erased_since(self, cursor: bytes, erased: Mapping[bytes, int]) -> set[bytes] | None:
-        """Return the entries of ``erased`` (`ErasedEntries.of`) that lost records after a cursor; None if the
-        cursor does not hold."""
+        """Return the entries in ``erased`` (`ErasedEntries.of`) that had records erased after the cursor's
+        position; None if the cursor is no longer valid."""
         if len(cursor) != _DIGEST_BYTES + _POSITION_BYTES:
             return None
         journal = self.access.bodies.erasure_journal
@@ -49,8 +49,7 @@ class NewsCursors:
         return {entry_id for entry_id, before in erased.items() if before > offset}
 
     def _format(self, position: JournalPosition) -> bytes:
-        """Return a keyed hash of everything for which the cursor holds, followed by the encrypted
-        position."""
+        """Return a keyed hash of all that the cursor's validity depends on, then the encrypted position."""
         scopes = sorted(grant.scope for grant in self.author.grants)
         valid_for = [*position, scopes, self.day, self.access.sequencer.origin.era]
         name = hashlib.sha256(codec.encode(valid_for)).digest()

@@ -1,8 +1,8 @@
-"""Answers staff who write for a family: signed forms, new slips, and the end of a slip.
+"""Handles the requests that staff enter for a family: signed forms, new slips and cancelled slips.
 
-Each request is about a pupil of the asker's school (`ledger.records.paper`). If the rules require a second
-member of staff, the first request waits in the journal until a colleague confirms it, and has no effect
-before. Staff are told why a request is refused; families are not.
+Each request is about a pupil of the sender's school (`ledger.records.paper`). If the rules require a second
+member of staff, the request waits in the journal, without effect, until a colleague confirms it. Staff are
+told why a request is refused; families are not.
 """
 
 from __future__ import annotations
@@ -54,8 +54,9 @@ from pledger.protocol.environment import HOUR_MS
 WAITING_MAX = 256
 """Largest number of requests by a member of staff that wait for a colleague."""
 DAYS_TO_RESEND = 30
-"""Days after a loss in which staff can resend a request that shares, destroys or gives a slip. The signer of
-a confirmation chooses its date, so without an end she could revive a lapsed form at any time."""
+"""Days after a data loss during which staff can resend a request that shares or destroys records, or issues a
+slip. Whoever signs a confirmation chooses its date, so without this limit an expired form could be revived at
+any time."""
 _NUMBER = re.compile(f"[0-9a-f]{{{NUMBER_DIGITS}}}")
 _QUEUED = "queued"
 _HOURS_A_DAY = 24
@@ -86,9 +87,9 @@ class PaperRequests:
         self.write_or_queue(first, second, author, hour, is_resent=True)
 
     def _may_be_lost(self, first: Envelope, second: Envelope | None, hour: int) -> bool:
-        """Return whether the node can have recorded a request and forgotten that, in a recent loss.
+        """Return whether a request may have been recorded and then lost in a recent data loss.
 
-        The node knows the outcome of a request that it has queued since the loss.
+        A request that was queued after the loss cannot have been lost: the node knows its outcome.
         """
         losses, loss = self.access.losses, self.access.losses.newest
         if self.access.has_left():
@@ -123,18 +124,14 @@ class PaperRequests:
         if act.kind not in portfolio.record_schema.kinds:
             raise _refused(Sentence("{kind} is no longer in the record schema", act.kind))
         if not is_about_live(act, held):
-            raise _refused(
-                Sentence(
-                    "the record that this request refers to has been corrected or withdrawn, or is unknown"
-                )
-            )
+            raise _refused(_NOT_LIVE)
         random = self.access.random
         record = self._record_of(act, first, second, portfolio)
         if self.access.bodies.state(record.hash) == "erased":
             return {"record": record.hash}
         records = [record]
-        is_told = any(record.kind == "handover" for record in portfolio.live.values())
-        if is_coming_of_age_slip(record) and not is_told and "handover" in portfolio.record_schema.kinds:
+        has_handover = any(record.kind == "handover" for record in portfolio.live.values())
+        if is_coming_of_age_slip(record) and not has_handover and "handover" in portfolio.record_schema.kinds:
             # Families do not see the records of their slips. This record tells them the day.
             day = RequestedRecord("handover", {"date": day_of(hour // _HOURS_A_DAY).isoformat()})
             records.append(record_of(day, pseudonym, portfolio, None, hour, random))
@@ -150,12 +147,7 @@ class PaperRequests:
         if violations and not is_waiting:
             raise Refused(tuple(violations))
         if is_waiting and journal.count_unconfirmed(first.key, hour // _HOURS_A_DAY) >= WAITING_MAX:
-            text = Sentence(
-                "{most} of your requests are already waiting for confirmation: ask a colleague to confirm "
-                "some first",
-                WAITING_MAX,
-            )
-            raise _refused(text)
+            raise _refused(_TOO_MANY_WAIT)
         with self.access.database.transaction():
             if is_waiting:
                 journal.add_unconfirmed(first, last_day)
@@ -220,8 +212,8 @@ class PaperRequests:
     def find_unconfirmed(self, asked: Envelope, author: Author, number: str, hour: int) -> dict[str, Any]:
         """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
 
-        A form that takes an act back comes with this act. If a colleague made the request, the family learns
-        who saw it.
+        If the form undoes an earlier request, that request is returned too. If a colleague entered the form,
+        the family is told who viewed it.
         """
         if (digits := _NUMBER.match(number)) is None:
             raise _refused(_NOTHING_WAITS)
@@ -339,7 +331,7 @@ class PaperRequests:
 
 
 def _says_no(first: Envelope, held: PortfolioRecords) -> bool:
-    """Return whether a request of staff ends a slip, or enters a form that `is_no`."""
+    """Return whether a staff request only protects the records: it cancels a slip, or its form `is_no`."""
     match first.arguments:
         case {"action": str(action), "arguments": dict(arguments)} if first.name == PAPER:
             return is_no(replace(first, name=action, arguments=arguments), held)
@@ -361,6 +353,11 @@ def is_consent_of_slip(act: Record) -> bool:
     return act.kind == "consent" and envelope_of(act).name != PAPER
 
 
+_NOT_LIVE = Sentence("the record that this request refers to has been corrected or withdrawn, or is unknown")
+_TOO_MANY_WAIT = Sentence(
+    "{most} of your requests are already waiting for confirmation: ask a colleague to confirm some first",
+    WAITING_MAX,
+)
 _NOTHING_WAITS = Sentence(
     "no request with this number is waiting for confirmation: it was already confirmed, or expired after a "
     "week"

@@ -1,8 +1,8 @@
-"""Passes families' proposals to their school's desk, and the desk's answers back.
+"""Passes families' proposed achievements to the clerk who receives them (the desk), and the answers back.
 
-The messages are in `pledger.protocol.proposal`. One function, `Proposals._present`, says what has become of a
-stored proposal. It is applied before any proposal is shown, after each request of or for a family, and once a
-day. So nothing is shown that should have been destroyed, even after a crash or a restore.
+The messages are in `pledger.protocol.proposal`. One function, `Proposals._current_state`, computes the state
+of a stored proposal. It is applied before any proposal is shown, after each request by or for a family, and
+once a day. So nothing is shown that should have been destroyed, even after a crash or a restore.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ from pledger.protocol.proposal import (
 )
 
 UNDECIDED_MAX = 5
-"""Most proposals of a slip that wait, so that no family fills the clerk's inbox."""
+"""Maximum number of unanswered proposals per slip, so that no family can flood the clerk's inbox."""
 YEARLY_MAX = 40
 DAYS_KEPT = 90
-"""Days for which a proposal waits, and then the days for which the family can read what became of it."""
+"""Days for which a proposal waits for an answer, and for which the family can then see the outcome."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -126,7 +126,7 @@ class Proposals:
     # For clerks.
 
     def change_desk(self, author: Author, change: DeskChange) -> Steps[dict[str, Any] | None]:
-        """Make a clerk's key the desk of her school, or close the desk."""
+        """Make a clerk the recipient of the school's proposals (its desk), or stop accepting proposals."""
         mark = mark_of(change.school)
         if not self._kinds_of(author.key, mark):
             return None
@@ -135,7 +135,8 @@ class Proposals:
         return {}
 
     def report(self, author: Author, school: str) -> Steps[dict[str, Any] | None]:
-        """Tell a clerk who has the desk, and tell the desk what waits."""
+        """Tell a clerk whose key receives the school's proposals; list the waiting proposals only to that
+        key."""
         mark = mark_of(school)
         if not self._kinds_of(author.key, mark):
             return None
@@ -150,12 +151,12 @@ class Proposals:
         }
 
     def facts_for_digest(self, author: Author, marks: Iterable[bytes]) -> list[Any]:
-        """Return values that change with the desks of a clerk's schools, and with what waits there."""
+        """Return values that change with the recipient and the waiting proposals of a clerk's schools."""
         own = (mark for mark in marks if self._kinds_of(author.key, mark))
         return [[self._store.desk_of(mark, self._loss), self._store.waiting_at(mark)] for mark in own]
 
     def fetch(self, author: Author, proposal_id: bytes) -> dict[str, Any] | None:
-        """Return a proposal that waits for the author's desk."""
+        """Return a waiting proposal with its encrypted content; None unless addressed to the author."""
         proposal = self._waiting_for(author, proposal_id)
         content = None if proposal is None else self._store.content(proposal.id)
         if proposal is None or content is None:
@@ -163,7 +164,7 @@ class Proposals:
         return _value_for_desk(proposal) | {"sealed": content}
 
     def decide(self, author: Author, decision: Decision) -> dict[str, Any] | None:
-        """Note that the desk has declined a waiting proposal, or has recorded it for the same pupil."""
+        """Store the clerk's decision on a waiting proposal: declined, or recorded for the same pupil."""
         proposal = self._waiting_for(author, decision.proposal)
         if proposal is None or bool(decision.reason) == bool(decision.record):
             return None
@@ -179,7 +180,7 @@ class Proposals:
         return {}
 
     def mute(self, author: Author, mute: Mute) -> dict[str, Any] | None:
-        """Take no more proposals from a slip and decline those that wait, or take them again."""
+        """Block proposals from a slip and decline its waiting proposals, or unblock the slip."""
         if self._desk(mute.pseudonym) != author.key:
             return None
         held = portfolio_records(self.access.portfolio(mute.pseudonym))
@@ -206,12 +207,13 @@ class Proposals:
         return sorted(waiting, key=lambda proposal: proposal.sent_ms)
 
     def _desk(self, school: bytes) -> bytes:
-        """Return the key of a school's desk; no bytes if it has none, or that key has lost its right."""
+        """Return the key that receives a school's proposals; b"" if none does, or its rights ended."""
         key = self._store.desk_of(school, self._loss)
         return key if self._kinds_of(key, school) and not self.access.has_left() else b""
 
     def _kinds_of(self, key: bytes, school: bytes) -> list[str]:
-        """Return the kinds that a key could record as a school's desk; none unless it is a clerk's there."""
+        """Return the kinds of proposal that a key could record at a school; none unless it is a clerk's
+        there."""
         state, kinds = self.access.sequencer.state, self.access.contents.record_schema.kinds
         author = judge_author(state.authority, key, day=self.day, index=state.size) if key else None
         if not isinstance(author, Author) or KEY_KIND not in kinds:
@@ -230,7 +232,10 @@ class Proposals:
     # What becomes of a proposal.
 
     def update_pupil(self, pseudonym: bytes, keys: Iterable[Record]) -> None:
-        """Destroy what a family's newest request has ended. ``keys`` are the records of all its slips."""
+        """Update a pupil's proposals after a family's request, which may have cancelled some of them.
+
+        ``keys`` are the key records of all the family's slips.
+        """
         for slip in sorted({slip_of(key) for key in keys}):
             for proposal in self._store.of_slip(pseudonym, slip):
                 self._update(proposal.id)
@@ -245,24 +250,24 @@ class Proposals:
 
     def _of_slip(self, key: Record, portfolio: Portfolio) -> list[Proposal]:
         stored = self._store.of_slip(key.pseudonym, slip_of(key))
-        return [present for old in stored if (present := self._store_present(old, portfolio))]
+        return [present for old in stored if (present := self._store_current(old, portfolio))]
 
     def _update(self, proposal_id: bytes) -> Proposal | None:
-        """Bring a stored proposal up to date and return it. Destroy the remains of one that does not open."""
+        """Update and return a stored proposal; destroy it and return None if it cannot be decrypted."""
         proposal = self._store.find(proposal_id)
         if proposal is None:
             self._store.replace(proposal_id, None)
             return None
-        return self._store_present(proposal, self.access.portfolio(proposal.pseudonym))
+        return self._store_current(proposal, self.access.portfolio(proposal.pseudonym))
 
-    def _store_present(self, proposal: Proposal, portfolio: Portfolio) -> Proposal | None:
-        present = self._present(proposal, portfolio)
+    def _store_current(self, proposal: Proposal, portfolio: Portfolio) -> Proposal | None:
+        present = self._current_state(proposal, portfolio)
         if present != proposal:
             self._store.replace(proposal.id, present)
         return present
 
-    def _present(self, proposal: Proposal, portfolio: Portfolio) -> Proposal | None:
-        """Return a proposal as it has to be now; None if nothing may be left of it."""
+    def _current_state(self, proposal: Proposal, portfolio: Portfolio) -> Proposal | None:
+        """Return a proposal in the state that it should have now; None if it must be destroyed."""
         is_old = self.day > proposal.changed + DAYS_KEPT
         if proposal.slip not in portfolio_records(portfolio).slips():
             return None
@@ -300,7 +305,7 @@ def _why_closed(portfolio: Portfolio) -> str:
 
 
 def _why_dropped(proposal: Proposal, portfolio: Portfolio) -> str:
-    """Return which event in a portfolio has ended the family's words about a proposal; "" if none has."""
+    """Return the code of the event that deletes a proposal's text and photo; "" if there is none."""
     if closed := _why_closed(portfolio):
         return closed
     if not set(_erasure_requests(portfolio)) <= set(proposal.erasures):

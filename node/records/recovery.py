@@ -27,7 +27,8 @@ from node.records.staff_portfolio import rows_of
 from pledger.protocol.recovery import CopiesQuestion
 
 SCHOOL_COPY = "school-copy"
-"""The ``basis_ref`` of the access record for ``copies``. Running ledgers have no other field to say it in."""
+"""The ``basis_ref`` that marks an access as the school restoring its own copies. The record schemas of
+existing ledgers have no other field for this."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,7 +92,7 @@ class Recovery:
         return {"records": rows_of(access, records), "hidden": sorted(hidden - question.held)}
 
     def origin(self, author: Author, record_hash: bytes) -> dict[str, Any] | None:
-        """Return a `RecordOrigin`; None unless the author's computer may have a copy of the record."""
+        """Return proof of who signed a record (`RecordOrigin`); None unless the author may hold a copy."""
         access, record = self.access, self.access.held(record_hash)
         scopes = list(filter(is_person, access.admission().scopes_of(author)))
         if record is None or not may_hold_own(access.contents.record_schema, record, scopes):

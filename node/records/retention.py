@@ -42,10 +42,10 @@ class Retention:
     access: RecordAccess
 
     def note_rosters(self, day: int) -> None:
-        """Record ``day``, confirmed by another clock, as the day by which the roster versions were seen.
+        """Store ``day`` as the day on which any new roster versions were first seen.
 
-        An estimate will not do: after a long stop the estimate is weeks behind, and the delay would be over
-        at once.
+        Another clock must have confirmed the day. After a long outage an estimate is weeks behind, and the
+        notice period for a shorter retention would be over at once.
         """
         self.access.bodies.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
 
@@ -68,7 +68,7 @@ class Retention:
         yield from as_long_as(lambda: self.versions(day) == versions, self._advance(versions, until))
 
     def _advance(self, versions: Sequence[SeenSchema], day: int) -> Steps[None]:
-        """Carry the schedule out up to ``day``."""
+        """Destroy the records that expired before ``day``, and store the progress."""
         for months, name in sorted(_search_names(schemas_in_force(versions, day)).items()):
             checked = 0
             while checked < CHECKED_MAX and (count := self._check_next(versions, months, name, day)):
@@ -100,7 +100,7 @@ class Retention:
         return len(places)
 
     def _expire_in_journal(self, versions: Sequence[SeenSchema], day: int) -> Steps[None]:
-        """Destroy the records that have expired before ``day``, and that a closed log never took."""
+        """Destroy the expired records that stayed in the journal because the agency's log is closed."""
         journal = self.access.journal
         for waiting in step_slices(journal.waiting()):
             self._destroy_expired_rows(waiting, versions, day)
@@ -129,10 +129,11 @@ class Retention:
         return len(records) - len(expired)
 
     def destroy(self, records: Collection[Record]) -> None:
-        """Destroy records, and store again those summaries of their pupils that do not depend on them.
+        """Destroy records, and rewrite those of their pupils' summaries that remain valid without them.
 
-        In an old school some marks of every pupil expire in each term. Without the summaries, the next import
-        would decrypt all portfolios. A crash in between loses only that time.
+        In a long-running school some marks of every pupil expire each term. Without the summaries, the next
+        import would have to decrypt all portfolios. A crash between the two steps only makes that import
+        slower.
         """
         summaries = self.access.admission().summaries_without(records, self.access.contents.record_schema)
         self.access.erase(record.hash for record in records)

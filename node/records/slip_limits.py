@@ -1,15 +1,12 @@
-"""Bounds the records that a slip can add to a portfolio, because each later request reads them all.
+"""Limits the records that a slip can add to a portfolio, because each later request reads them all.
 
-Each slip has its own limits, so parents cannot use up each other's. No limit refuses a no that does not
-stand yet, or the undo of a yes: there can be only so many of them as there are records.
+Each slip has its own limits, so parents cannot use up each other's. A "no" is an objection or restriction,
+and a "yes" is a consent or an erasure request. A new no and the undo of a yes are never refused, because the
+number of records already limits them.
 
-==========================================  ==========================================================
-A slip                                      may
-==========================================  ==========================================================
-shares records, or has them erased          while fewer than `LIVE_MAX` such requests of its own hold
-says a no again that stands, in new words   while fewer than `LIVE_MAX` such repetitions stand
-says yes; takes a no back; changes digits   each `CHANGES_A_YEAR` times in 365 days, then once a day
-==========================================  ==========================================================
+- A slip may add a yes while fewer than `LIVE_MAX` of its own are in force.
+- It may repeat a no with other details while fewer than `LIVE_MAX` such repetitions are in force.
+- It may add a yes, undo a no and change its digits `CHANGES_A_YEAR` times each in 365 days, then once a day.
 """
 
 from __future__ import annotations
@@ -23,9 +20,11 @@ from ledger.records.requests import KEY_KIND, PortfolioRecords, envelope_of
 from ledger.schema.record_types import is_withdrawal
 
 LIVE_MAX = 64
-"""A family that has each of eleven school years erased separately has room for fifty shares."""
+"""Maximum number of consents and erasure requests in force per slip: enough to erase each of eleven school
+years separately, and for fifty shares."""
 CHANGES_A_YEAR = 100
-"""Twice a week. Without this limit a slip could say yes and no in turn for ever."""
+"""Maximum changes of each type per slip and year, about two a week. Otherwise a slip could add records for
+ever by making and undoing a request."""
 _YEAR = datetime.timedelta(days=365)
 _NO = ("objection", "restriction")
 
@@ -33,7 +32,7 @@ Limit = Literal["requests", "repeats", "today"]
 """The name of a limit in the answer to the family."""
 
 
-def standing_no(new: Record, held: PortfolioRecords) -> Record | None:
+def duplicate_of(new: Record, held: PortfolioRecords) -> Record | None:
     """Return the live objection or restriction of the same slip that says exactly the same as ``new``."""
     if new.kind not in _NO or is_withdrawal(new.fields):
         return None
@@ -54,7 +53,7 @@ def limit_reached(new: Record, held: PortfolioRecords, today: datetime.date) -> 
 
 
 def _change_of(act: Record) -> str | None:
-    """Return which allowance an act uses; None for a no, and for the undo of a yes."""
+    """Return which yearly limit a request counts towards; None if it is never limited by year."""
     if is_withdrawal(act.fields):
         return "no taken back" if act.kind in _NO else None
     return {"consent": "yes", "request": "yes", KEY_KIND: "digits"}.get(act.kind)
@@ -69,9 +68,10 @@ def _count_yeses(new: Record, held: PortfolioRecords, today: datetime.date) -> i
 
 
 def _has_too_many_repeats(new: Record, held: PortfolioRecords) -> bool:
-    """Return whether a no repeats another, and the slip has `LIVE_MAX` such repetitions already.
+    """Return whether an objection or restriction repeats another, and the slip already has `LIVE_MAX`
+    repeats.
 
-    An objection to a family's own act counts as a repetition, or objections could follow each other for ever.
+    An objection to a family's own request counts as a repeat, or objections could be chained for ever.
     """
     noes = _live_of_slip(new, held, new.kind)
     acts = {name.hex() for name, record in held.known.items() if record.kind in (*ACTS, KEY_KIND)}
@@ -89,5 +89,5 @@ def _live_of_slip(new: Record, held: PortfolioRecords, kind: str) -> list[Record
 
 
 def _is_of_slip(record: Record, new: Record) -> bool:
-    """Return whether a key of the slip that asks for ``new`` has asked for ``record``."""
+    """Return whether ``record`` and ``new`` were requested with the same slip."""
     return record.request is not None and record.request.get("slip") == (new.request or {})["slip"]

@@ -1,4 +1,4 @@
-"""Answers the questions with which a workspace keeps in step: checks of records, news, rights and keys."""
+"""Answers the queries with which a workspace stays in sync: dry runs of records, changes, rights and keys."""
 
 from __future__ import annotations
 
@@ -38,14 +38,15 @@ class StaffQuestions:
     disputes: Disputes
 
     def own_scopes(self, author: Author) -> dict[str, Any]:
-        """Return the openings of an author's grants, and the registered names of their schools."""
+        """Return the clear text of an author's grants (role, school, kinds), and their schools' names."""
         openings = list(filter(None, (self.access.bodies.scope(grant.scope) for grant in author.grants)))
         units = sorted({parse_scope(opening).unit for opening in openings})
         named = [asdict(self.access.organisations.of_unit(unit)) for unit in units]
         return {"scopes": openings, "organisations": named}
 
     def news(self, author: Author, news: NewsQuestion, day: int) -> dict[str, Any]:
-        """Answer a question for news, and name the school's other entries about which there are news."""
+        """Return the erasures, disputes and opt-outs that concern a workspace, and which entries have
+        changed."""
         marks = self._marks_of(author, news.schools)
         disputes, asked = self._disputes(author, marks), set(news.entries)
         cursors = NewsCursors(access=self.access, author=author, day=day)
@@ -101,7 +102,7 @@ class StaffQuestions:
         return {"digest": access.data_keys.identity_tag(author.key, codec.encode(facts)), "keys": keys}
 
     def _marks_of(self, author: Author, schools: Iterable[bytes]) -> set[bytes]:
-        """Return the marks of the author's schools. Only an issuer writes at the other ``schools`` too."""
+        """Return the hashed codes of the author's schools; for an issuer, also those in ``schools``."""
         scopes = opened_scopes(self.access.bodies, author)
         marks = {mark_of(scope.unit) for scope in scopes}
         return marks.union(schools) if any(scope.is_issuer for scope in scopes) else marks
@@ -224,7 +225,7 @@ class StaffQuestions:
                 if verdict[0] != "refused" and (leaf is None or leaf.header.author != asked.key):
                     confirmed.append(record)
                 if verdict[3] in withheld:
-                    leaf, told = None, [without_answer(breach, withheld) for breach in breaches]
+                    leaf, told = None, [redact_violation(breach, withheld) for breach in breaches]
                     verdict[:] = _verdict(told) if told else verdict
                 verdict[3] = verdict[3] if leaf else None  # None for a record of this question
                 verdict.append(leaf and [leaf.header.author, leaf.received_hour])
@@ -236,7 +237,7 @@ class StaffQuestions:
         ]
 
 
-def without_answer(breach: Violation, withheld: Container[bytes]) -> Violation:
+def redact_violation(breach: Violation, withheld: Container[bytes]) -> Violation:
     """Return a violation that neither names a ``withheld`` record nor says whether the contents are equal."""
     if breach.existing not in withheld:
         return breach

@@ -1,9 +1,9 @@
-// Takes a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
+// Reads a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
 
 /* global Wrong -- frame.js */
 /* global back, toHome -- navigation.js */
 /* global PAGE_URL, agencies -- nodes.js */
-/* global goToSlip, refusal, showChild -- opening.js */
+/* global goToSlip, optionalNote, showChild -- opening.js */
 /* global choices, chosen, el, field, formOf, heading, note, paragraphs, question, row, soft, typedIn,
    unique -- parts.js */
 /* global behindHash, typedSecret -- secrets.js */
@@ -17,11 +17,10 @@ function slipFields(hint) {
   const listed = agencies().filter(({urls}) => urls.length);
   const options = [["", t("Choose")], ...listed.map(({urls, title}) => [urls[0] + "/", title])];
   const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
+  const agencyHint = t("Needed only if you typed the digits instead of pasting the address.");
   return [
     field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
-    slips.length > 0 && field("agency", t("Which agency is named on the slip?"), t(
-      "Needed only if you typed the digits instead of pasting the address."
-    ), {}, options),
+    slips.length > 0 && field("agency", t("Which agency is named on the slip?"), agencyHint, {}, options),
     PAGE_URL ? el("details", {}, el("summary", {}, t("The slip shows a different address")), address) : address
   ];
 }
@@ -47,12 +46,12 @@ function firstSlip() {
     heading(t("What is printed on your slip?")),
     paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
     formOf(slipFields(t("With or without spaces. You can also paste the whole address.")), t("Continue"), take),
-    refusal()
+    optionalNote()
   ];
 }
 
-// The node that serves the page could read everything that is typed into it.
-function notHere() {
+// Refuses to add slips on a former school's page, because the node that serves a page could read what is typed into it.
+function formerSchoolWarning() {
   return [
     heading(t("Start from the new slip")),
     paragraphs(
@@ -66,7 +65,7 @@ function notHere() {
 }
 
 function addSlip() {
-  if (slips[0].isFormer) return notHere();
+  if (slips[0].isFormer) return formerSchoolWarning();
   const children = unique(slips.map(({child}) => child));
   const whose = children.map((child) => [child, childName(child) || slipText(slipsOf(child)[0])]);
   const take = async (form) => {
@@ -103,7 +102,7 @@ function addSlip() {
   return question(t("Add a slip"), content, t("Add it"), take, t("Add nothing"), toHome);
 }
 
-// Returns the rows by which the family changes what it said about a slip that it added.
+// Returns the rows with which the family marks an added slip as a former school's, or removes it.
 function slipSettings(slip) {
   const leave = () => {
     slip.isFormer = true;

@@ -54,7 +54,7 @@ function certificate(reading, extra = {}) {
   };
 }
 
-// Returns the classes that leave no sheet mostly empty. Paper cannot be measured from here, so lines are estimated.
+// Returns the CSS classes that avoid a mostly empty sheet. A script cannot measure paper, so lines are estimated.
 function paperLayout(years, achievements, isSigned) {
   const subjects = bySubject(flat(years.map(({marks}) => marks))).length;
   const ofMarks = subjects ? subjects + 9 : 0;
@@ -113,9 +113,9 @@ function countsOfMarks(years) {
   if (incomplete.length) return incomplete.map(warning);
   const count = years.reduce((sum, {year}) => sum + year.held, 0);
   const rest =
-    years.length === 1 ? t("The school holds no others for this year.") : t(
-      "The school holds no others for these years."
-    );
+    years.length === 1
+      ? t("The school holds no others for this year.")
+      : t("The school holds no others for these years.");
   return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count}), ". "), rest);
 }
 

@@ -1,4 +1,4 @@
-// Starts the page that a family opens from its printed slip, and makes the page forget.
+// Starts the page that a family opens from its printed slip, and clears its data when it is closed.
 //
 // The page's file has no name, record or address in it. An old phone has to run it: ES2017, no more.
 
@@ -35,7 +35,7 @@ function needsHttps() {
   ];
 }
 
-// The next user of the device finds nothing, even if the node is silent and the page cannot be loaded anew.
+// Clears the page and its slips, so that the device's next user finds nothing, even if the page cannot be reloaded.
 function forget() {
   document.body.textContent = "";
   visited.length = 0;

@@ -6,8 +6,8 @@
 /* global has, language, n, setLanguage, t, translated -- words.js */
 /* exported busy, coverHeading, draw, problemText, showWaiting, wordmark, Wrong */
 
-// Draws a page: {main, cover, footer, back, title, isWide}. `cover` stands in the band, and `back` leads to the first
-// page. `again` draws the same page anew, for another language.
+// Draws a page: {main, cover, footer, back, title, isWide}. `cover` goes into the header, and `back` leads to the first
+// page. `again` redraws the page after a change of language.
 function draw({main, cover, footer, back, title, isWide}, again) {
   const other = languageButton(again);
   const top = el("div", {class: "row"}, back ? [back, wordmark()] : [wordmark(), other]);
@@ -28,7 +28,7 @@ function replaceContent(selector, ...content) {
   place.append(...flat(content));
 }
 
-// The heading in the band.
+// The heading in the page's header.
 function coverHeading(text) {
   return el("h1", {class: text.length > 24 && "long", tabindex: "-1"}, text);
 }
@@ -44,7 +44,7 @@ function rosette() {
   return svg("svg", {class: "rosette", viewBox: "-50 -50 100 100", "aria-hidden": "true"}, petals, middle);
 }
 
-// The button says the page again in the other language, with what was typed and chosen.
+// The button redraws the page in the other language, and keeps what was typed and selected.
 function languageButton(again) {
   const [code, name] = language === "ru" ? ["en", "English"] : ["ru", "Русский"];
   const click = () => {
@@ -57,7 +57,7 @@ function languageButton(again) {
   return el("button", {type: "button", class: "link", id: "language", lang: code, click}, name);
 }
 
-// What was typed cannot be right. The page says so beside the field, which gets the focus.
+// An error in the user's input. The page shows it beside the field, which gets the focus.
 class Wrong extends Error {
   constructor(text, place) {
     super(text);
@@ -96,7 +96,7 @@ function problemText(problem) {
 }
 
 // Shows an error, or takes the last error away if `text` is "".
-function complain(text, place) {
+function showError(text, place) {
   const main = document.querySelector("main");
   main.querySelectorAll(".error").forEach((error) => error.remove());
   main.querySelectorAll("[aria-invalid]").forEach((input) => input.removeAttribute("aria-invalid"));
@@ -116,7 +116,7 @@ let isSlow = false; // whether the running piece of work has taken a while
 let pausing = 0; // the requests that wait for their next try
 let pauses = 0; // the pauses since the page last waited for nothing
 
-// The line has the role "status". Its text changes with each try, so a screen reader too says that the page goes on.
+// The line has the role "status". Its text changes with each try, so a screen reader announces the progress too.
 function showProgress() {
   if (!isSlow && !pausing) pauses = 0;
   const waiting = t("The school's computer is busy. Keep this page open: it will retry automatically (attempt {number}).", {
@@ -127,7 +127,7 @@ function showProgress() {
   if (line && line.textContent !== text) line.textContent = text; // a page that has forgotten everything has no line
 }
 
-// Says that the node is busy, until a pause is over.
+// Shows that the node is busy until the pause is over.
 async function showWaiting(pause) {
   pausing += 1;
   pauses += 1;
@@ -137,12 +137,12 @@ async function showWaiting(pause) {
   showProgress();
 }
 
-// Does one piece of work at a time, and shows its error.
+// Runs a task unless another is still running, and shows any error that it throws.
 async function busy(work) {
   const main = document.querySelector("main");
   if (main.hasAttribute("aria-busy")) return;
   main.setAttribute("aria-busy", "true");
-  complain("");
+  showError("");
   const slow = setTimeout(() => {
     isSlow = true;
     showProgress();
@@ -151,7 +151,7 @@ async function busy(work) {
     await work();
   } catch (problem) {
     if (!(problem instanceof Wrong || problem instanceof Problem)) console.error(problem);
-    complain(problemText(problem), problem.place);
+    showError(problemText(problem), problem.place);
   } finally {
     clearTimeout(slow);
     isSlow = false;

@@ -47,7 +47,7 @@ function browserKey(name, secret) {
   return crypto.subtle.importKey("pkcs8", joined(start, secret), {name}, true, [use]);
 }
 
-// Whether Web Crypto knows a curve's name. The question has a fixed key, so no data decides the answer.
+// Whether Web Crypto knows a curve's name. The test uses a fixed key, so no data can affect the result.
 async function hasCurve(name) {
   if (!(name in curvesKnown)) {
     try {

@@ -145,9 +145,8 @@ function choicesOf(slip, first, draft) {
 function choiceRows(slip, first) {
   if (!decides(slip)) return row(soft(t("You cannot do that with this slip.")));
   if (isShowingForbidden(slip)) return row(soft(t("You have forbidden showing the records")));
-  if (!canJoin(slip, first)) return row(soft(t(
-    "These records cannot be included in this link. To share them, open their slip separately."
-  )));
+  if (!canJoin(slip, first))
+    return row(soft(t("These records cannot be included in this link. To share them, open their slip separately.")));
   const records = slip.seen.records.filter((record) => mayShow(slip, record));
   records.sort((one, other) => other.period.localeCompare(one.period) || isMark(other) - isMark(one));
   const rows = grouped(records, (record) => choiceName(slip, record)).map(([name, some]) =>

@@ -1,4 +1,4 @@
-// Makes links, lists them, hands them over and ends them.
+// Creates, lists, sends and disables links.
 //
 // A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
 // parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
@@ -10,7 +10,7 @@
 /* global hex, joined, random -- protocol.js */
 /* global isMark -- records.js */
 /* global linkKey, openPadded, sealPadded -- secrets.js */
-/* global decides, look, openSlipsOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
+/* global decides, loadRecords, openSlipsOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
 /* global dayText, n, t, translated, yearText -- words.js */
 /* exported linksOf, makeLink, sealNotesAgain, visitLinks */
 
@@ -27,11 +27,11 @@ async function makeLink({label, until, parts}) {
         : sendLink(part, until, {partOf: first.slip.seen.who}));
     }
   } catch (problem) {
-    sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has the secret of what stays
+    sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has a leftover part's secret
     if (!(problem instanceof Problem)) throw problem;
     throw new Wrong(t("The link was not created.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
   }
-  await Promise.all(parts.map(({slip}) => look(slip).catch(() => null)));
+  await Promise.all(parts.map(({slip}) => loadRecords(slip).catch(() => null)));
   const key = (await linkKey(first.secret)).publicKey;
   const records = flat(parts.map((part) => part.records));
   const made = {slip: first.slip, key, label, secret: first.secret, parts: noted, until, openings: 0};
@@ -95,7 +95,7 @@ async function visitLinks() {
   await Promise.all(
     slipsOf(shownChild)
       .filter((slip) => slip.seen)
-      .map((slip) => look(slip).catch(() => null))
+      .map((slip) => loadRecords(slip).catch(() => null))
   );
   const links = await linksOfChild();
   go(() => [
@@ -180,9 +180,8 @@ function waysToSend(url) {
 
 function confirmEnd(link) {
   const text = n("Anyone who opens the link will see that it can no longer be checked.");
-  return sure(link.slip, t(
-    "Disable this link?"
-  ), [[t("What"), linkTitle(link)]], translated(text), t("Disable the link"), async () => {
+  const pairs = [[t("What"), linkTitle(link)]];
+  return sure(link.slip, t("Disable this link?"), pairs, translated(text), t("Disable the link"), async () => {
     await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
     const parts = await Promise.all(link.parts.map(endPart));
     const stillWorks = (agency) =>

@@ -25,13 +25,13 @@ function go(page) {
   show();
 }
 
-// After a wish the way back leads to the first page, not to the question that was answered.
+// Goes to a page from which Back leads to the first page, and not to a question that was already answered.
 function goHome(page) {
   visited.fill(home);
   go(page || home);
 }
 
-// Goes to a page about what stands now.
+// Reloads any records that may have changed, then goes to the page.
 async function visit(page) {
   await refresh();
   go(page);
@@ -77,7 +77,7 @@ function done(said) {
   });
 }
 
-// Returns the page before a wish that is not small: what exactly will be asked, and of whom.
+// Returns the confirmation page for an important request: what exactly will be asked, and of which school.
 function sure(slip, title, pairs, text, yes, answered, more = []) {
   const where = slips.length > 1 ? [[t("Where"), schoolOf(slip)]] : [];
   return question(

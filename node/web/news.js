@@ -1,10 +1,10 @@
-// Says at the top of the first page what the family has to know or to decide, and what is new.
+// Shows at the top of the first page what the family has to know or to decide, and what is new.
 
 /* global to -- navigation.js */
 /* global button, buttons, el, flat, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
 /* global hex -- protocol.js */
 /* global askerText, kindsText, lineOf, recordRow -- record_page.js */
-/* global looked, whoText -- shares.js */
+/* global whoLooked, whoText -- shares.js */
 /* global decides, recordOf, schoolOf, slips -- slips.js */
 /* global agree, hiddenBy, undo, wishText -- wishes.js */
 /* global capital, dayOf, dayText, hourText, t, titleOf -- words.js */
@@ -36,7 +36,7 @@ function notices(slip) {
   ];
 }
 
-// The node may have forgotten what the family said, and cannot know what that was.
+// Warns that a restore may have lost the family's recent requests. The node cannot know which.
 function restores(answer, whose = () => null) {
   return (answer.restores || []).map(({on, since}) => {
     const advice = since
@@ -53,7 +53,7 @@ function restores(answer, whose = () => null) {
   });
 }
 
-// Nothing that another parent wants erased is destroyed before this slip agrees.
+// Lists the other parent's erasure requests, which destroy nothing until this slip agrees.
 function wishesToErase(slip, whose) {
   const {records, key} = slip.seen;
   const standing = records.filter((wish) => wish.kind === "request" && wish.state === "live" && !wish.is_suspended);
@@ -74,7 +74,7 @@ function wishesToErase(slip, whose) {
   });
 }
 
-// The agencies will keep some records for a shorter time. The page says so while the family can still save them.
+// Warns that the agencies are shortening a retention period, while the family can still save them.
 function shorterRetention({seen}, whose) {
   const lines = seen.shorter_retention.map(({kind, months_before, months_after, after}) =>
     t("{kind}: the retention period is being reduced from {before} months to {now}. Older records will be destroyed after {day}.", {
@@ -128,7 +128,7 @@ function newsOf(slip) {
       ({kind}) => kind
     ).map(ofKind),
     grouped(recent, whoText).map(([who, [{hour, outcome}]]) =>
-      newsRow(t("Who looked") + ": " + who, hourText(hour) + ", " + titleOf("outcome", outcome), to(looked, slip))
+      newsRow(t("Who looked") + ": " + who, hourText(hour) + ", " + titleOf("outcome", outcome), to(whoLooked, slip))
     )
   ];
 }

@@ -1,4 +1,4 @@
-// Opens a slip: says what became of it, asks for the family's 16 digits, or draws new digits.
+// Opens a slip: shows its status, asks for the family's 16 digits, or generates new digits.
 
 /* global coverHeading, Wrong -- frame.js */
 /* global signatureOf -- keys.js */
@@ -10,13 +10,13 @@
    unique -- parts.js */
 /* global home -- portfolio.js */
 /* global DIGITS, drawDigits, familyKey, joined, luhn, utf8 -- protocol.js */
-/* global isAtKnownNode, lookWith, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
+/* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global dayText, numberText, t -- words.js */
-/* exported askState, goToSlip, newDigits, refusal, showChild, slipPage */
+/* exported askState, goToSlip, newDigits, optionalNote, showChild, slipPage */
 
 const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
 
-// Goes to the page of a slip. Its node says what became of the slip, before any digits are drawn or asked for.
+// Goes to the page of a slip. The slip's status is fetched before any digits are generated or asked for.
 async function goToSlip(slip) {
   goHome(() => slipPage(slip));
   await askState(slip);
@@ -27,7 +27,7 @@ async function askState(slip) {
   slip.state = await unlessRefused(ask(slip.node, slip.printedKey, "slip_state"), {state: "unknown"});
   await listed;
   const digits = slip.state.state === "opened" && digitsFor(slip);
-  if (digits && (await lookWith(slip, digits))) await enter(slip, digits);
+  if (digits && (await loadWithDigits(slip, digits))) await enter(slip, digits);
   else show();
 }
 
@@ -58,7 +58,7 @@ async function showChild(child) {
   const answers = others.map(async (slip) => {
     slip.problem = new Problem("waits");
     try {
-      if (!(await lookWith(slip, digitsFor(slip)))) slip.problem = null;
+      if (!(await loadWithDigits(slip, digitsFor(slip)))) slip.problem = null;
     } catch (problem) {
       slip.problem = problem;
     }
@@ -70,11 +70,11 @@ async function showChild(child) {
   else await goToSlip(first);
 }
 
-function refusal() {
+function optionalNote() {
   return soft(t("Using this page is optional. If you would rather not, just close it: nothing changes at school."));
 }
 
-// Returns the band of a slip whose records are not shown yet.
+// Returns the page header for a slip whose records are not shown yet.
 function slipCover(slip, title) {
   const whose = unique(flat([slip.name !== title && slip.name, schoolOf(slip), slipText(slip)])).filter(
     (text) => text !== title
@@ -100,7 +100,7 @@ function slipStatus(slip) {
   const said = (title, ...texts) => [title, paragraphs(texts)];
   switch (state) {
     case undefined:
-      return [slipText(slip), buttons(button(t("Continue"), () => askState(slip))), refusal()];
+      return [slipText(slip), buttons(button(t("Continue"), () => askState(slip))), optionalNote()];
     case "ready":
       return [slip.name || slipText(slip), unopened(slip)];
     case "opened":
@@ -174,13 +174,13 @@ function unopened(slip) {
     ),
     restores(slip.state),
     knownDigits() ? withKnown : buttons(button(t("Open it"), takeNew)),
-    refusal()
+    optionalNote()
   ];
 }
 
 // Digits
 
-// No field with a secret is printed.
+// The class "screen" keeps the secret off printouts.
 function digitsField(label, hint) {
   const input = field("digits", label, hint, {type: "password", inputmode: "numeric", class: "screen"});
   const change = ({target}) => input.querySelector("input").setAttribute("type", target.checked ? "text" : "password");
@@ -194,9 +194,8 @@ function typedDigits({elements}) {
   const digits = typedIn(elements.digits).replace(/\D/g, "");
   if (digits.length !== DIGITS)
     throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), elements.digits);
-  if (luhn(digits)) throw new Wrong(t(
-    "At least one digit is wrong. Check the digits against your slip."
-  ), elements.digits);
+  if (luhn(digits))
+    throw new Wrong(t("At least one digit is wrong. Check the digits against your slip."), elements.digits);
   return digits;
 }
 
@@ -228,7 +227,7 @@ function typeDigits(slip) {
 }
 
 async function withDigits(slip, digits) {
-  if (await lookWith(slip, digits)) return enter(slip, digits);
+  if (await loadWithDigits(slip, digits)) return enter(slip, digits);
   const [restore] = (slip.state.restores || []).slice(-1);
   const texts = [
     t(
@@ -302,15 +301,15 @@ async function openWith(slip, digits) {
     slip,
     "open",
     () => ask(slip.node, opener, "open", details),
-    () => lookWith(slip, digits)
+    () => loadWithDigits(slip, digits)
   );
   const answer = await unlessRefused(asked, null);
-  if (!answer) throw new Wrong(t(
-    "This slip is not registered with the school, or no longer works. Ask for a new one."
-  ));
-  const isOurs = !answer.opened && !answer.other_opened && (slip.digits === digits || (await lookWith(slip, digits)));
+  if (!answer)
+    throw new Wrong(t("This slip is not registered with the school, or no longer works. Ask for a new one."));
+  const isOurs =
+    !answer.opened && !answer.other_opened && (slip.digits === digits || (await loadWithDigits(slip, digits)));
   slip.drawn = "";
-  if (!isOurs) return goToSlip(slip); // somebody was faster
+  if (!isOurs) return goToSlip(slip); // somebody else opened the slip first
   await enter(slip, digits);
   return sealNotesAgain(slip, links);
 }

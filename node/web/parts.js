@@ -122,7 +122,7 @@ function formOf(content, yes, answered, ...others) {
   return form;
 }
 
-// A page with one question. Yes sends what was chosen, and no looks the same and is as near.
+// Returns a page with one question. The buttons for yes and no look alike, so that neither answer is favoured.
 function question(title, content, yes, answered, no, refused) {
   return [heading(title), formOf(content, yes, answered, button(no, refused))];
 }

@@ -8,7 +8,7 @@
 /* global encode, hex, seal -- protocol.js */
 /* global recordPage, valueText -- record_page.js */
 /* global SEALED_ROOM, openPadded, sealPadded -- secrets.js */
-/* global look, once, recordOf, schoolOf -- slips.js */
+/* global loadRecords, once, recordOf, schoolOf -- slips.js */
 /* global dayText, has, n, t, titleOf, translated -- words.js */
 /* exported addButton, openedProposals, proposalsSection, sendProposal, whyNoProposal */
 
@@ -163,7 +163,7 @@ function proposalPage(slip, proposal) {
 async function sendProposal(slip, {kind, photo, replaces}, fields) {
   const known = slip.proposals.map(({proposal}) => hex(proposal));
   const hasArrived = async () => {
-    await look(slip);
+    await loadRecords(slip);
     return slip.proposals.some(({proposal}) => !known.includes(hex(proposal)));
   };
   const send = async () => {
@@ -171,13 +171,13 @@ async function sendProposal(slip, {kind, photo, replaces}, fields) {
     const sealed = await seal("proposal", desk, encode([slip.seen.key.slip, kind, fields, photo.bytes]));
     return ask(slip.node, slip.key, "propose", {desk, sealed, note: await noteOf(slip, kind, fields)});
   };
-  if (!hasDesk(slip)) await look(slip); // an earlier try has found the desk closed
+  if (!hasDesk(slip)) await loadRecords(slip); // an earlier try has found the desk closed
   if (!hasDesk(slip)) throw new Wrong(whyNoProposal(slip));
   try {
     await once(slip, "propose", send, hasArrived);
   } catch (problem) {
     if (!(problem instanceof Problem && problem.code.startsWith("limit."))) throw problem;
-    await look(slip); // the next try is sealed to the present desk
+    await loadRecords(slip); // the next try is sealed to the present desk
     throw new Wrong(limitText(slip, problem.code.replace("limit.", "")));
   }
   // If the earlier proposal cannot be removed, it stays in the list, where the family can remove it.
@@ -221,7 +221,7 @@ function confirmTakeBack(slip, proposal) {
 // Returns {state}: the state that the proposal had, unless the answer was lost or the proposal was gone already.
 function destroyProposal(slip, {proposal}) {
   const isGone = async () => {
-    await look(slip);
+    await loadRecords(slip);
     return slip.proposals.every((listed) => hex(listed.proposal) !== hex(proposal));
   };
   const asked = () => ask(slip.node, slip.key, "take_back", {proposal});

@@ -7,11 +7,11 @@
    soft -- parts.js */
 /* global derived, drawDigits, encode, hex, sha256, unhex, utf8 -- protocol.js */
 /* global kindsText, valueText -- record_page.js */
-/* global act, recordOf, schoolOf, slipText -- slips.js */
+/* global recordOf, schoolOf, sendWish, slipText -- slips.js */
 /* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
-/* exported isShowingForbidden, looked, share, whoText */
+/* exported isShowingForbidden, share, whoLooked, whoText */
 
-const UNTOLD = n("a recipient chosen by the holder of another slip");
+const UNNAMED = n("a recipient chosen by the holder of another slip");
 
 function isShowingForbidden({seen}) {
   return seen.records.some(({fields, state}) => fields.scope === "showing" && state === "live");
@@ -58,14 +58,14 @@ function earlierShare(slip, {record, ended, keeping}) {
   return facts([
     [
       t("Shared with"),
-      fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNTOLD)
+      fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNNAMED)
     ],
     [t("Until"), dayText(ended || fields.valid_until)],
     [t("Has not yet confirmed destroying notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
   ]);
 }
 
-// Returns what a consent has of the number by which an office is shown records. Nobody can ask with this hash.
+// Returns the hash of the access number that the consent stores. The hash itself gives no access.
 async function shareOf({ledger_id, agency}, number) {
   return hex(await sha256(await derived(number, utf8("pledger/share/v1\0"), unhex(ledger_id), utf8(agency))));
 }
@@ -89,7 +89,7 @@ function confirmShare(slip, [[recipient], [purpose], kinds, [days]], number) {
       share: await shareOf(slip.node.status, number)
     };
     details.text = hex(await sha256(encode([...terms, text])));
-    await act(slip, "allow", details);
+    await sendWish(slip, "allow", details);
     goHome(() => numberToTell(slip, number, recipient));
   });
 }
@@ -113,10 +113,10 @@ function numberToTell(slip, number, recipient) {
 // Who looked
 
 function whoText({role, about}) {
-  return flat([titleOf("role", role), about && (about.title || about.registered_by)]).join(", ") || translated(UNTOLD);
+  return flat([titleOf("role", role), about && (about.title || about.registered_by)]).join(", ") || translated(UNNAMED);
 }
 
-function looked(slip) {
+function whoLooked(slip) {
   const {looks, keys, key: own, visits} = slip.seen;
   const hourly = (hour) => t("during the hour from {hour}", {hour: hourText(hour)});
   const copied = t("to copy the school's own records to a school computer that lacked them, such as a new one");

@@ -1,4 +1,4 @@
-// Says what is missing from an opened link. The verdict is green only if nothing is.
+// Reports what is missing from an opened link. The verdict is green only if nothing is missing.
 //
 // A *reading* is {parts, failures, ...}. `parts` are the nodes' answers to "shown", each with its checked `name`; the
 // first link comes first. `failures` are the parts that showed nothing, each {why, agency}.
@@ -94,15 +94,15 @@ function shortcomings(reading) {
   return found;
 }
 
-// Draws the verdict for the screen, and for paper what is missing. Only a check can say "genuine", a paper cannot.
+// Draws the verdict for the screen, and for paper what is missing. A printout never claims to be "genuine".
 function verdict(reading) {
   const found = shortcomings(reading);
   const missing = paragraphs(found.map(([, text]) => text));
   const isCombined = reading.parts.length > 1;
   const oneChild =
-    isCombined && namesAgree(reading) && t(
-      "The names match, but only the family vouches that these records are about the same child."
-    );
+    isCombined &&
+    namesAgree(reading) &&
+    t("The names match, but only the family vouches that these records are about the same child.");
   const when = dateText(reading.checkedAt, {month: "short", hour: "2-digit", minute: "2-digit"});
   const onScreen = note(
     (found.length ? "wait" : "good") + " verdict screen",

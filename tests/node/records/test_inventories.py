@@ -63,7 +63,7 @@ def test_a_node_that_hides_a_record_is_convicted_by_whoever_has_its_proof(
 ) -> None:
     exhibit = shown(school, ANNA[2])
     assert judge(school, save(parent), exhibit) == []
-    school.node.records.requests.inventories._said.clear()  # a liar forgets
+    school.node.records.requests.inventories._signed_roots.clear()  # a liar forgets
     hide(monkeypatch, ANNA[2])
     [found] = judge(school, save(parent), exhibit)
     assert (found.what, found.file, list(found.records)) == ("kept_back", "0", [ANNA[2].hash])
@@ -75,7 +75,7 @@ def test_two_inventories_that_contradict_convict(
     """The node shows one parent fewer records than the other parent."""
     father = opened(school.print_slip("anna", "father", by_two=True, scope="see_only"))
     first = save(father)
-    school.node.records.requests.inventories._said.clear()
+    school.node.records.requests.inventories._signed_roots.clear()
     show = hide(monkeypatch, ANNA[2])
     [found] = judge(school, first, save(parent))
     assert found.what == "contradiction" and list(found.records) == [ANNA[2].hash]
@@ -293,7 +293,7 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
     """A kill between the destruction of old records and the hourly entry would make the node a liar."""
     before, parent.now_ms = save(parent), NOW_MS + 20 * 366 * MS_PER_DAY
     finish(Retention(access=school.node.records.requests.access).destroy_due(parent.now_ms // MS_PER_DAY))
-    school.node.records.requests.inventories._said.clear()
+    school.node.records.requests.inventories._signed_roots.clear()
     assert parse_saved(save(parent)).inventory is None
     assert judge(school, before, save(parent)) == []
 
