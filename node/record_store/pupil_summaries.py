@@ -51,7 +51,7 @@ class Summaries:
         return {tag: summary.rstrip(b"\x00")[:-1] for tag, summary in zip(tags_found, opened, strict=True)}
 
     def forget(self) -> None:
-        """Let no stored summary count any more, because data has changed that some of them depend on.
+        """Invalidate all stored summaries, because data that some of them depend on has changed.
 
         Call this inside a transaction.
         """
@@ -96,8 +96,8 @@ def unlock_each(path: Path | str, locked: Sequence[tuple[bytes, bytes]]) -> list
         return [crypto.unlock(*key_and_data) for key_and_data in locked]
     except VerificationError:
         raise StoreError(
-            "{path}: a body does not open under its key: the file is damaged; restore a backup "
-            "and post the entry again",
+            "{path}: a stored record cannot be decrypted, so the file is damaged; restore a backup and send "
+            "the entry again",
             path,
         ) from None
 

@@ -63,7 +63,9 @@ class WrappingKeys:
     def __init__(self, path: Path, master_key: bytes, random: Callable[[int], bytes]) -> None:
         """Use the file at ``path``. The file is read by `load`."""
         if len(master_key) != KEY_BYTES:
-            raise Malformed("a master key has {wanted} bytes, not {size}", KEY_BYTES, len(master_key))
+            raise Malformed(
+                "a master key must have {wanted} bytes, but this one has {size}", KEY_BYTES, len(master_key)
+            )
         self.master = master_key
         self.path = path
         self._random = random
@@ -91,7 +93,6 @@ class WrappingKeys:
                 self._keys = self._read(self.path)
 
     def _read(self, path: Path) -> tuple[WrappingKey, ...]:
-        """Return the keys in a file."""
         try:
             opened = crypto.unlock(self.master, _content(path)[:-_NUMBER_BYTES])
             match codec.decode(opened):
@@ -108,7 +109,8 @@ class WrappingKeys:
         self._write((*self._keys, new))
 
     def note_erased(self, erased: int, day: int) -> None:
-        """Store ``day`` if it has the first erasure under the newest key. This starts the key's expiry."""
+        """Store ``day`` as the day of the first erasure under the newest key, if it is. This starts the
+        countdown to the key's replacement."""
         newest = self._keys[-1]
         if not newest.erased_on and newest.begun_at != erased:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))
@@ -152,4 +154,4 @@ def _content(path: Path) -> bytes:
 
 
 def _damaged(path: Path) -> Damaged:
-    return Damaged("{path}: damaged, or another node's: put the newest copy of it in place", path)
+    return Damaged("{path}: the file is damaged or belongs to another node: restore its newest copy", path)

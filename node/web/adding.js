@@ -1,9 +1,9 @@
-// Takes a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
+// Reads a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
 
 /* global Wrong -- frame.js */
 /* global back, toHome -- navigation.js */
 /* global PAGE_URL, agencies -- nodes.js */
-/* global goToSlip, refusal, showChild -- opening.js */
+/* global goToSlip, optionalNote, showChild -- opening.js */
 /* global choices, chosen, el, field, formOf, heading, note, paragraphs, question, row, soft, typedIn,
    unique -- parts.js */
 /* global behindHash, typedSecret -- secrets.js */
@@ -17,17 +17,18 @@ function slipFields(hint) {
   const listed = agencies().filter(({urls}) => urls.length);
   const options = [["", t("Choose")], ...listed.map(({urls, title}) => [urls[0] + "/", title])];
   const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
+  const agencyHint = t("Needed only if you typed the digits instead of pasting the address.");
   return [
     field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
-    slips.length > 0 && field("agency", t("Whose slip is it?"), t("Needed only if you typed digits."), {}, options),
-    PAGE_URL ? el("details", {}, el("summary", {}, t("The slip names another address")), address) : address
+    slips.length > 0 && field("agency", t("Which agency is named on the slip?"), agencyHint, {}, options),
+    PAGE_URL ? el("details", {}, el("summary", {}, t("The slip shows a different address")), address) : address
   ];
 }
 
 // Returns the slip in a form. `usualUrl` is its node if the form names none.
 function typedSlip({elements}, usualUrl, statements) {
   const {secret, address, url} = typedSecret(elements.slip);
-  if (/\/check/i.test(address)) throw new Wrong(t("This is the link of a certificate, not a slip."), elements.slip);
+  if (/\/check/i.test(address)) throw new Wrong(t("This link is for a certificate, not for a slip."), elements.slip);
   const typed = url || typedIn(elements.node).trim() || usualUrl;
   const [, scheme, host] = /^(https?:\/\/)?([^\s:/?#]+(?::\d+)?)(?:[/?#]\S*)?$/i.exec(typed) || [];
   if (!typed && elements.agency) throw new Wrong(t("Choose the agency that is named on the slip."), elements.agency);
@@ -45,32 +46,32 @@ function firstSlip() {
     heading(t("What is printed on your slip?")),
     paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
     formOf(slipFields(t("With or without spaces. You can also paste the whole address.")), t("Continue"), take),
-    refusal()
+    optionalNote()
   ];
 }
 
-// The node that serves the page could read everything that is typed into it.
-function notHere() {
+// Refuses to add slips on a former school's page, because the node that serves a page could read what is typed into it.
+function formerSchoolWarning() {
   return [
     heading(t("Start from the new slip")),
     paragraphs(
       t(
-        "This page comes from a school that your child has left. Open the slip of the present school, and add this slip there."
+        "You opened this page with the slip of a school that your child has left. Open the current school's slip instead, and add this slip there."
       ),
-      t("Never the other way round: the earlier school's computer would learn where your child is.")
+      t("Never add the new slip here: the former school's computer could find out where your child is now.")
     ),
     back()
   ];
 }
 
 function addSlip() {
-  if (slips[0].isFormer) return notHere();
+  if (slips[0].isFormer) return formerSchoolWarning();
   const children = unique(slips.map(({child}) => child));
   const whose = children.map((child) => [child, childName(child) || slipText(slipsOf(child)[0])]);
   const take = async (form) => {
     const slip = await typedSlip(form, form.elements.agency.value);
     if (slips.some(({number}) => number === slip.number))
-      throw new Wrong(t("This slip is on the page already."), form.elements.slip);
+      throw new Wrong(t("You have already added this slip."), form.elements.slip);
     const [child] = chosen(form, "child");
     slip.child = child === OTHER ? Math.max(...children) + 1 : Number(child);
     slip.isFormer = chosen(form, "goes")[0] === "no";
@@ -81,7 +82,7 @@ function addSlip() {
   const content = [
     note(
       "wait",
-      t("Has your child left {school}? Then add nothing here: start from the slip of the present school.", {
+      t("Has your child left {school}? If so, do not add slips here: open the current school's slip and add them there.", {
         school: schoolOf(slips[0])
       })
     ),
@@ -96,12 +97,12 @@ function addSlip() {
       ],
       "goes"
     ),
-    soft(t("The address of this page then has all these slips: keep it as a bookmark."))
+    soft(t("Bookmark this page afterwards: its address will include all the slips that you have added."))
   ];
   return question(t("Add a slip"), content, t("Add it"), take, t("Add nothing"), toHome);
 }
 
-// Returns the rows by which the family changes what it said about a slip that it added.
+// Returns the rows with which the family marks an added slip as a former school's, or removes it.
 function slipSettings(slip) {
   const leave = () => {
     slip.isFormer = true;
@@ -115,7 +116,7 @@ function slipSettings(slip) {
   };
   const rows = [
     !slip.isFormer && row(t("The child no longer goes there"), leave),
-    row(t("Take this slip off the page"), remove)
+    row(t("Remove this slip from the page"), remove)
   ];
   return slip === slips[0] ? [] : rows;
 }

@@ -1,4 +1,4 @@
-// Starts the page that a family opens from its printed slip, and makes the page forget.
+// Starts the page that a family opens from its printed slip, and clears its data when it is closed.
 //
 // The page's file has no name, record or address in it. An old phone has to run it: ES2017, no more.
 
@@ -29,13 +29,13 @@ function needsHttps() {
   return [
     heading(t("This address is not safe")),
     paragraphs(
-      t("This page works only at an address that begins with https://, or saved as a file and opened from there."),
-      t("Type the address exactly as on the slip. If the slip has this address, tell the school.")
+      t("This page works only if its address begins with https://, or if you open it from a saved file."),
+      t("Type the address exactly as it is printed on the slip. If you already did, tell the school.")
     )
   ];
 }
 
-// The next user of the device finds nothing, even if the node is silent and the page cannot be loaded anew.
+// Clears the page and its slips, so that the device's next user finds nothing, even if the page cannot be reloaded.
 function forget() {
   document.body.textContent = "";
   visited.length = 0;

@@ -8,17 +8,21 @@
 /* global encode, hex, seal -- protocol.js */
 /* global recordPage, valueText -- record_page.js */
 /* global SEALED_ROOM, openPadded, sealPadded -- secrets.js */
-/* global look, once, recordOf, schoolOf -- slips.js */
+/* global loadRecords, once, recordOf, schoolOf -- slips.js */
 /* global dayText, has, n, t, titleOf, translated -- words.js */
 /* exported addButton, openedProposals, proposalsSection, sendProposal, whyNoProposal */
 
 const PROPOSAL_LIMITS = {
-  left: n("The child has left {school}, so it takes no more proposals."),
-  no_recording: n("Your family has told {school} not to record achievements. To add one, undo that first."),
+  left: n("The child has left {school}, so that school no longer accepts your proposals."),
+  no_recording: n(
+    "Your family has told {school} not to record achievements. To add an achievement, undo that restriction first."
+  ),
   no_desk: n("Is an achievement missing? Take the diploma to the office of {school}, and ask them to record it."),
-  muted: n("{school} takes no more proposals from this slip. Please talk to the school office."),
+  muted: n("{school} no longer accepts proposals from this slip. Please talk to the school office."),
   undecided: n("Too many of your proposals are waiting. Wait until {school} answers, or take one back."),
-  yearly: n("This slip has sent as many proposals as it can in a year. Take the diploma to the office of {school}."),
+  yearly: n(
+    "You have reached the yearly limit of proposals for this slip. Take the diploma to the office of {school}."
+  ),
   full: n("{school} has too many proposals waiting. Try again in a few days, or take the diploma to the office."),
   desk_changed: n("Somebody else at {school} now receives the proposals. Please send yours once more.")
 };
@@ -36,13 +40,13 @@ const PROPOSAL_REASONS = {
   duplicate: n("This achievement is already recorded."),
   too_early: n("It dates from before the child was enrolled at this school."),
   not_kept: n("The school does not record achievements of this kind."),
-  muted: n("The school takes no more proposals from this slip."),
-  desk: n("The person who received proposals at the school no longer does."),
-  restored: n("It was lost when the school's computer was restored."),
+  muted: n("The school no longer accepts proposals from this slip."),
+  desk: n("The member of staff to whom it was sent no longer handles proposals."),
+  restored: n("The proposal was lost when the school's computer was restored."),
   expired: n("Nobody at the school answered within 90 days."),
   no_recording: n("Your family told the school not to record achievements."),
   erasure: n("Your family asked to have records erased."),
-  digits: n("This slip got new digits."),
+  digits: n("The 16 digits of this slip were changed."),
   left: n("The child has left the school.")
 };
 const FINAL_REASONS = ["duplicate", "too_early", "not_kept", "muted"]; // sending the same again would not help
@@ -159,7 +163,7 @@ function proposalPage(slip, proposal) {
 async function sendProposal(slip, {kind, photo, replaces}, fields) {
   const known = slip.proposals.map(({proposal}) => hex(proposal));
   const hasArrived = async () => {
-    await look(slip);
+    await loadRecords(slip);
     return slip.proposals.some(({proposal}) => !known.includes(hex(proposal)));
   };
   const send = async () => {
@@ -167,13 +171,13 @@ async function sendProposal(slip, {kind, photo, replaces}, fields) {
     const sealed = await seal("proposal", desk, encode([slip.seen.key.slip, kind, fields, photo.bytes]));
     return ask(slip.node, slip.key, "propose", {desk, sealed, note: await noteOf(slip, kind, fields)});
   };
-  if (!hasDesk(slip)) await look(slip); // an earlier try has found the desk closed
+  if (!hasDesk(slip)) await loadRecords(slip); // an earlier try has found the desk closed
   if (!hasDesk(slip)) throw new Wrong(whyNoProposal(slip));
   try {
     await once(slip, "propose", send, hasArrived);
   } catch (problem) {
     if (!(problem instanceof Problem && problem.code.startsWith("limit."))) throw problem;
-    await look(slip); // the next try is sealed to the present desk
+    await loadRecords(slip); // the next try is sealed to the present desk
     throw new Wrong(limitText(slip, problem.code.replace("limit.", "")));
   }
   // If the earlier proposal cannot be removed, it stays in the list, where the family can remove it.
@@ -184,7 +188,9 @@ async function sendProposal(slip, {kind, photo, replaces}, fields) {
       t("{school} will check it, and may ask to see the original. Its answer will appear in the portfolio.", {
         school: schoolOf(slip)
       }),
-      t("This page does not keep the photo. Save the copy if you want to show later which paper was recorded.")
+      t(
+        "This page does not keep the photo. Save a copy if you may need to show later which document the record is based on."
+      )
     ),
     buttons(button(t("Save this copy"), () => savePhoto(photo))),
     back()
@@ -215,7 +221,7 @@ function confirmTakeBack(slip, proposal) {
 // Returns {state}: the state that the proposal had, unless the answer was lost or the proposal was gone already.
 function destroyProposal(slip, {proposal}) {
   const isGone = async () => {
-    await look(slip);
+    await loadRecords(slip);
     return slip.proposals.every((listed) => hex(listed.proposal) !== hex(proposal));
   };
   const asked = () => ask(slip.node, slip.key, "take_back", {proposal});
@@ -226,7 +232,7 @@ async function takeBack(slip, proposal) {
   const {state} = await destroyProposal(slip, proposal);
   done(() =>
     state === "recorded"
-      ? [t("The school has already recorded it"), t("You find the record in the portfolio, and can have it erased.")]
+      ? [t("The school has already recorded it"), t("The record is in the portfolio. You can ask to have it erased.")]
       : [t("The proposal is deleted")]
   );
 }
