@@ -33,7 +33,10 @@ class JoinRequests:
         request = parse_join_request(raw)
         request.check_current(self._rosters, today)
         if isinstance(request.applicant, NewStaff) and request.applicant.agency != self._agency:
-            raise VerificationError("the request is for the staff of {agency}", request.applicant.agency)
+            raise VerificationError(
+                "this is a request to join the staff of {agency}: send it to that agency's node",
+                request.applicant.agency,
+            )
         code = request.check_code
         self._drop_expired(today)
         if code not in self._by_code:

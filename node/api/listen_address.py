@@ -22,8 +22,8 @@ def bind(host: str, port: int) -> socket.socket:
     except (OSError, OverflowError, UnicodeError) as error:
         reason = os.strerror(error.errno) if isinstance(error, OSError) and error.errno else str(error)
         raise StoreError(
-            "cannot listen on {host}:{port}: {reason}; end what uses that port (this node may be "
-            "running already), or change `listen` in node.toml",
+            "cannot listen on {host}:{port}: {reason}; stop the program that uses this port (this node may "
+            "be running already), or change `listen` in node.toml",
             host,
             port,
             reason,

@@ -21,7 +21,7 @@ Schema = Mapping[str, Any]
 _ABOUT = (
     "The HTTP interface of an agency's node. PROTOCOL.md and FORMAT.md specify the bytes of signed and "
     "sealed bodies. No route needs a login: a request that writes, or reads a pupil's records, is signed. "
-    "Every GET can also be asked with HEAD. Metrics are served at a separate address, if node.toml names "
+    "Every GET route also accepts HEAD. Metrics are served at a separate address, if node.toml names "
     "one."
 )
 _PROBLEM_SCHEMA: Schema = {
@@ -41,8 +41,8 @@ _PROBLEM_SCHEMA: Schema = {
 _PROBLEMS = {
     400: "The request is malformed.",
     403: "The sender may not do this, or a rule refuses it.",
-    404: "Nothing is here.",
-    408: "The body came too slowly.",
+    404: "Not found.",
+    408: "The body arrived too slowly.",
     409: "The request conflicts with what is recorded.",
     413: "The body is too large.",
     415: "The body has a content encoding.",

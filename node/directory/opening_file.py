@@ -49,7 +49,10 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     named = parse_origin(card_of(entry).origin)
     if (named.ledger, named.agency) != (origin.ledger, origin.agency):
         raise Malformed(
-            "{path}: it opens {named}, this node has the log of {agency}", path.name, named, origin.agency
+            "{path}: this is the first entry of the log {named}, but this node belongs to {agency}",
+            path.name,
+            named,
+            origin.agency,
         )
     return entry if named.era > origin.era else None
 
@@ -78,4 +81,4 @@ def card_of(opening: Entry) -> Card:
         record = parse_governance(body)
         if isinstance(record, Card):
             return record
-    raise Malformed("an opening must contain the agency's card")
+    raise Malformed("the first entry of an era must contain the agency's card")

@@ -21,7 +21,7 @@ from datetime import UTC, datetime
 
 from ledger.errors import StoreError
 from ledger.governance.roster import quorum_of
-from ledger.sentence import Sentence
+from ledger.sentence import Sentence, joined
 from node.directory.rosters import Rosters
 from node.own_log.gate import Cause
 from node.own_log.own_log import OwnLog
@@ -77,10 +77,12 @@ class Clocks:
         needed = len(agencies) - quorum_of(len(agencies)) + 1
         if len(astray) < needed or 2 * len(astray) <= len(heard) + 1:
             return None
-        names = [f"{name} by {_offset_text(offset)}" for name, offset in list(astray.items())[:NAMED_MAX]]
-        more = f" and {len(astray) - NAMED_MAX} more" if len(astray) > NAMED_MAX else ""
+        texts = [_offset_text(name, offset) for name, offset in list(astray.items())[:NAMED_MAX]]
+        if len(astray) > NAMED_MAX:
+            texts.append(Sentence("other agencies that differ: {number}", len(astray) - NAMED_MAX))
         return Sentence(
-            "this node's clock differs from those of {named}{more}: correct it", ", ".join(names), more
+            "this node's clock differs from the clocks of other agencies ({differences}): correct it",
+            joined("; ", texts),
         )
 
     def confirm(self, now_ms: int) -> None:
@@ -163,8 +165,8 @@ def check_sender(sent_s: float | None, now_ms: int) -> None:
             here,
         )
     raise StoreError(
-        "this node's clock shows {here} (UTC), the sender's {there}, and no other clock confirms either: "
-        "correct the wrong clock",
+        "this node's clock shows {here} (UTC), but the sender's clock shows {there}, and no other clock "
+        "confirms either time: correct the clock that is wrong",
         here,
         _time_text(sent_s),
     )
@@ -175,10 +177,8 @@ def _time_text(time_s: float) -> str:
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M}"
 
 
-def _offset_text(offset_s: float) -> str:
-    """Return a difference in seconds as a text in hours that says who is ahead."""
-    return Sentence(
-        "{hours} hours ({value})",
-        f"{abs(offset_s) / 3600:.0f}",
-        Sentence("they are ahead") if offset_s > 0 else Sentence("they are behind"),
-    )
+def _offset_text(agency: str, offset_s: float) -> str:
+    hours = f"{abs(offset_s) / 3600:.0f}"
+    if offset_s > 0:
+        return Sentence("{agency} is {hours} hours ahead", agency, hours)
+    return Sentence("{agency} is {hours} hours behind", agency, hours)

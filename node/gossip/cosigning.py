@@ -334,9 +334,7 @@ class Cosigning:
             pending = await self._env.run_in_db_thread(self._collector.choose, at, now_s)
             self._failure.note(self._collector.own_delay)
             for agency in self._collector.unpinned:
-                self._note_delay(
-                    agency, RetryAnswer(0, "no answer has brought its card yet, so it is not pinned")
-                )
+                self._note_delay(agency, RetryAnswer(0, "this agency's card has not been received yet"))
         except LedgerError as error:
             self._failure.note(error)
             return None
@@ -405,7 +403,7 @@ class Cosigning:
             if isinstance(answer, list):
                 return await self._add_cosignature(agency, peer, pending, answer)
             peer.old = answer.size
-        return RetryAnswer(0, "it names another size each time")
+        return RetryAnswer(0, "the witness reports a different log size in each answer")
 
     async def _add_cosignature(
         self, agency: str, peer: _WitnessState, pending: PendingCheckpoint, lines: list[SignatureLine]
@@ -419,7 +417,7 @@ class Cosigning:
         if self._collector.certified_size != certified_size:
             await self._head_server.publish()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
-            return RetryAnswer(0, "its answer has no good cosignature of its own")
+            return RetryAnswer(0, "the witness's answer has no valid cosignature")
         self._clock.observe_stamp(agency, stamp_s)
         peer.old = pending.checkpoint.size
         return None

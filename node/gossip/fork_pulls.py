@@ -96,7 +96,9 @@ class ForkPulls:
         for raw in await ask(lambda: fetch_pieces(origin, "unexplained")):
             if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
                 raise VerificationError(
-                    "an unexplained note of {origin} is not signed by its log key", origin
+                    "the other node reported a conflicting checkpoint of {origin} that is not signed by "
+                    "that log's key",
+                    origin,
                 )
             count += await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
@@ -124,7 +126,9 @@ class ForkPulls:
         opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
         if opening is None:
             raise VerificationError(
-                "a checkpoint of {origin} is shown, and no opening that names its key", origin
+                "the other node has a checkpoint of {origin}, but not the log's first entry, which is "
+                "needed to verify the signature",
+                origin,
             )
         return opening
 

@@ -244,7 +244,7 @@ class Gossip:
         raw, signatures = [await self._client.drive(agency, partial(fetch_file, path)) for path in paths]
         if raw is None or signatures is None:
             raise MissingData(
-                "{agency} does not have the roster version {version} that it names", agency, version
+                "{agency} announced roster version {version}, but did not provide it", agency, version
             )
         return raw, signatures
 

@@ -157,14 +157,14 @@ class OutsideWitnesses:
                 case list(lines):
                     return _good_line(lines, note, self._policy.witnesses[name])
                 case RetryAnswer(reason=reason) if response.status not in (*_UNKNOWN_LOG, *_OTHER_HISTORY):
-                    raise MissingData("it answers: {reason}", reason)
+                    raise MissingData("the witness answered: {reason}", reason)
                 case _ if response.status in _UNKNOWN_LOG:
                     raise MissingData(
-                        "it does not know this log's key {key}", format_vkey(self._own.verifier)
+                        "the witness does not know this log's key {key}", format_vkey(self._own.verifier)
                     )
                 case _:
-                    raise VerificationError("it has cosigned another history of this log")
-        raise MissingData("it names another size each time")
+                    raise VerificationError("the witness has cosigned another history of this log")
+        raise MissingData("the witness reports a different log size in each answer")
 
     def _body(self, old: int, note: bytes, checkpoint: Checkpoint) -> bytes:
         proof = prove_consistency(self._stores.leaves.reader(checkpoint.origin), old, checkpoint.size)
@@ -177,4 +177,4 @@ def _good_line(lines: Sequence[SignatureLine], note: bytes, key: NoteVerifier) -
     for line in lines:
         if is_good(text, line, key):
             return format_line(line)
-    raise MissingData("its answer has no valid cosignature by the key in the policy")
+    raise MissingData("the witness's answer has no valid cosignature by the key in the policy file")

@@ -68,8 +68,9 @@ class Keyring:
         """Raise `Conflict` if the node lacks the secret of this public key."""
         if not self.holds(use, public_key):
             raise Conflict(
-                "the {use} key {public_key}… of the agency's card is not among the node's keys: put the key "
-                "file that has it in keys/node.key and start the node again",
+                "the node has not loaded the {use} key {public_key}… that the agency's card lists: restart "
+                "the node. If this error remains, put the key file with that key in keys/node.key and "
+                "restart again",
                 use,
                 public_key.hex()[:16],
             )
@@ -81,7 +82,7 @@ class Keyring:
         """
         if missing := self.missing_keys(card):
             raise Conflict(
-                "card {number} names a new {lacking} key, which this node does not have: start it again, so "
+                "card {number} lists a new {lacking} key that this node has not loaded: restart the node so "
                 "that it reads its key file, then send the card again",
                 card.number,
                 ", ".join(missing),

@@ -56,8 +56,8 @@ def check_history(checkpoint: Checkpoint, root: bytes) -> None:
     root."""
     if root != checkpoint.root:
         raise VerificationError(
-            "{origin}: two histories are signed by its log key: the checkpoint of size {size} has "
-            "root {root}, the leaves held give {other_root}",
+            "{origin}: the log's key has signed two histories: the checkpoint of size {size} has root hash "
+            "{root}, but the stored entries have {other_root}",
             checkpoint.origin,
             checkpoint.size,
             checkpoint.root.hex(),

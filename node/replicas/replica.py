@@ -140,7 +140,11 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
     key = log_key(opened)
     if key is None:
-        raise Refused(judged.violations) if judged.violations else VerificationError("no opening at index 0")
+        raise (
+            Refused(judged.violations)
+            if judged.violations
+            else VerificationError("the log's first entry is not an opening")
+        )
     return key
 
 
@@ -199,7 +203,7 @@ class Replica:
         state, leaves = self._extend(pulled, check_signatures)
         key = log_key(state)
         if key is None:
-            raise MissingData("{origin} has no opening yet", self.origin)
+            raise MissingData("the first entry of {origin} has not been received yet", self.origin)
         checkpoint, note = open_checkpoint(pulled.note, key)
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
@@ -437,7 +441,9 @@ class ReplicaIndex:
         check_version(opening)
         reconcile = reconcile_of(parse_leaf(opening).entry)
         if reconcile is None:
-            raise Malformed("the first entry of {origin} does not say what it keeps", origin)
+            raise Malformed(
+                "the first entry of {origin} does not state which part of the old log is kept", origin
+            )
         state = self._logs.open_era(origin, reconcile.kept)
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
         return Replica(self._database, self._store, state, before=before)
@@ -453,7 +459,9 @@ class ReplicaIndex:
         if excluded >= ERAS_MAX:
             opened, _ = extend(replica.state, [opening], replica.is_before)
             if is_era_cut_off(origin, opened.authority.roster, rosters):
-                raise VerificationError("{origin}: a roster version ends the log before this era", origin)
+                raise VerificationError(
+                    "{origin}: this era is invalid, because a roster version ends the log before it", origin
+                )
         return replica
 
     def register(self, replica: Replica) -> None:

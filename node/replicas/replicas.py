@@ -162,7 +162,9 @@ class Replicas:
             replica.use_rosters(self._rosters)
         if origin.agency == self._config.agency and pulled.leaves:
             lease.store_stop_reason(
-                self._stores.database, self._own.gate.stopped or "it was fetched back from others", origin.era
+                self._stores.database,
+                self._own.gate.stopped or "the log was recovered from other agencies",
+                origin.era,
             )
         new = replica.append_leaves(pulled, check_signatures)
         if replica is self._own_replica:
@@ -186,7 +188,9 @@ class Replicas:
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):
-                raise VerificationError("a checkpoint of another log was shown as one of {origin}", origin)
+                raise VerificationError(
+                    "expected a checkpoint of {origin}, but received a checkpoint of another log", origin
+                )
             try:
                 self.certification.add_cosigned(note)
             except VerificationError:  # the checkpoint belongs to a history that is not stored
@@ -272,7 +276,7 @@ class Replicas:
         elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_cut_off(
             origin, self._rosters
         ):
-            reason = f"{origin}, a later era of this log, exists: this database was restored or rebuilt"
+            reason = f"a later era of this log exists ({origin}): this database was restored or rebuilt"
             self._own.gate.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:

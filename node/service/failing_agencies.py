@@ -50,12 +50,12 @@ def quorum_state(node: Node, hour: int) -> QuorumState:
 def _failure_of(node: Node, agency: str, hour: int, *, is_forked: bool) -> FailingAgency | None:
     if is_forked:
         return FailingAgency(
-            agency, "fork", Sentence("the log of {agency} has forked, and is not repaired", agency)
+            agency, "fork", Sentence("the log of {agency} has forked, and has not been repaired yet", agency)
         )
     if outage := node.peers.outages.get(agency):
         if outage.is_certificate:
             return FailingAgency(
-                agency, "certificate", Sentence("the certificate of {agency} is not valid", agency)
+                agency, "certificate", Sentence("the TLS certificate of {agency} is not valid", agency)
             )
         state = node.replicas.state_of(agency)
         since = outage.since_ms // HOUR_MS

@@ -91,7 +91,7 @@ def check_note(path: Path) -> dict[str, Any]:
     data = read_file(path, bytes_max=NOTE_BYTES_MAX)
     text = data.partition(b"\n")[0]
     if data != _with_checksum(text):
-        raise Damaged("{path}: its checksum is wrong", path)
+        raise Damaged("{path}: the checksum does not match", path)
     members: dict[str, Any] = json.loads(text)
     return members
 

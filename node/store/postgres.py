@@ -83,12 +83,12 @@ _INSERT = re.compile(r"(INSERT INTO .* VALUES )(\([?, ]+\))((?: ON CONFLICT .*DO
 same key."""
 _MARK = re.compile(r"\?(\d*)")
 _ADVICE = {
-    "23": "the store's own rules forbid this; nothing was changed",
-    "25": "it cannot be written here: give the address of the server that takes writes; nothing was changed",
-    "40": "the server could not do it now: try again; nothing was changed",
+    "23": "the change violates a database constraint; nothing was changed",
+    "25": "this server is read-only: use the address of the primary server; nothing was changed",
+    "40": "the server rolled the transaction back: try again; nothing was changed",
     "42": "give the user of this address a database of its own; nothing was changed",
     "53": "the server has no room left: free some space on its disk and try again; nothing was changed",
-    "P0": "the store's own rules forbid this; nothing was changed",
+    "P0": "the change violates a database constraint; nothing was changed",
 }
 """Advice for the operator, by the class of the SQLSTATE."""
 
@@ -124,7 +124,7 @@ class PostgresDatabase(Database):
             database._run("SET default_transaction_read_only = on")
             database._run("SET idle_in_transaction_session_timeout = 0")  # a reader blocks no other process
             if "store_version" not in database._table_names():
-                raise StoreError("{path}: no node has written here yet", address)
+                raise StoreError("{path}: the database is empty: no node has written to it yet", address)
             database.check_versions(schemas)
         except BaseException:
             database.close()
@@ -244,7 +244,11 @@ class PostgresDatabase(Database):
         """Commit the transaction; raise `StoreError` if the server rolled it back instead."""
         self._run("COMMIT")
         if self._cursor.statusmessage != "COMMIT":
-            raise StoreError("{path}: an earlier statement was refused; nothing was changed", self.path)
+            raise StoreError(
+                "{path}: the transaction was rolled back because one of its statements failed; nothing was "
+                "changed",
+                self.path,
+            )
 
     def _run(self, sql: str) -> None:
         """Run a statement that has no values and returns no rows."""
@@ -267,8 +271,8 @@ class PostgresDatabase(Database):
             )
         except psycopg.OperationalError as error:
             raise StoreError(
-                "{path}: {problem}; check the address, that the server runs, and that the database was made "
-                "(`createdb`); a password goes into ~/.pgpass",
+                "{path}: {problem}; check that the address is right, the server is running, and the "
+                "database exists (`createdb`); put any password in ~/.pgpass",
                 address,
                 str(error).strip().partition("\n")[0],
             ) from error
@@ -289,8 +293,8 @@ class PostgresDatabase(Database):
             if other.rows(sql) != [(own,)] and self.rows(sql) == [(own,)]:
                 return
         raise StoreError(
-            "{path}: a pool in front of this server switches connections between two transactions: set "
-            "pool_mode = session there (PgBouncer), or give the address of the server itself",
+            "{path}: a connection pool in front of this server switches connections between transactions: "
+            "set pool_mode = session in the pool (PgBouncer), or use the server's own address",
             self.path,
         )
 
@@ -352,7 +356,7 @@ class PostgresDatabase(Database):
             raise error
         advice = _ADVICE.get((error.sqlstate or "")[:2], "check the server; nothing was changed")
         if self.is_lost:
-            advice = "the connection ended: what was under way may be written or not; send it again"
+            advice = "the connection was lost: the last change may or may not have been saved; send it again"
         problem = str(error).partition("\n")[0]
         kind = Damaged if isinstance(error, errors.DataCorrupted | errors.IndexCorrupted) else StoreError
         raise kind("{path}: {problem}; {advice}", self.path, problem, advice) from error

@@ -216,7 +216,7 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     before = sport.files()
     assert "add --recovery-code" in sport.say("join", "--yes", code=2)
     assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
-    assert "is in no ledger yet" in sport.say("node", "run", code=2)
+    assert "has not joined a ledger yet" in sport.say("node", "run", code=2)
     assert sport.files() == before
     assert "Add agency sport" in sport.say("join", answers=[own, "yes"])
     sport.serve(nodes)
@@ -384,4 +384,4 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     assert (sport.directory / "rivals" / "2.json").read_bytes() == (copy / "roster" / "2.json").read_bytes()
     node.stop()
     sport.serve(nodes)
-    assert "signed both: portfolio/district/root" in sport.say("node", "doctor", code=3)
+    assert "signed both rosters: portfolio/district/root" in sport.say("node", "doctor", code=3)

@@ -87,7 +87,7 @@ def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: PostgresSer
     copy_stores(agency.config(), postgres.new_database(), postgres.new_database(), lambda *_: None)
     (agency.directory / "node.toml").write_bytes(text)
     node = agency.node()
-    assert node.own.gate.stopped is not None and "was left behind" in node.own.gate.stopped
+    assert node.own.gate.stopped is not None and "is out of date" in node.own.gate.stopped
     node.close()
 
 

@@ -53,7 +53,7 @@ def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
     assert (config.log_database, config.keys_database) == (config.log_store, config.key_store)
     with_certificate = '"postgresql://db/log?sslmode=verify-full&sslcert=/etc/node.pem&sslkey=/etc/node.key"'
     assert parse_config(toml(**places | {"log_store": with_certificate}), Path("/srv")).log_store
-    assert "give two databases" in refused(toml(**places | {"key_store": ""}))
+    assert "set both log_store and key_store" in refused(toml(**places | {"key_store": ""}))
     for address in (
         "postgresql://node:secret@db/log",
         "postgresql://db/log?password=secret",
@@ -251,7 +251,7 @@ def test_a_node_is_no_peer_of_itself_and_a_name_that_no_roster_has_is_told(tmp_p
     path = agency.directory / "node.toml"
     good = path.read_text()
     path.write_text(good.replace("sport =", "district ="))
-    with pytest.raises(Malformed, match="peers: district is this node itself"):
+    with pytest.raises(Malformed, match="district is this node's own agency"):
         load_rosters(load_config(agency.directory))
     path.write_text(good.replace("sport =", "sports ="))
     config = load_config(agency.directory)

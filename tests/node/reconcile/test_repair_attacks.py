@@ -148,7 +148,7 @@ def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> Non
     net.wait_for(lambda: certified(net, FIRST), 120)
     pending_opening(net, early)
     restart(net, 20)
-    net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.eras.opening_problem), 30)
+    net.wait_for(lambda: "plan is out of date" in str(net.peers[OWNER].node.eras.opening_problem), 30)
     assert all(peer.node.stores.leaves.size(str(SECOND)) == 0 for peer in net.peers.values())
     pending_opening(net, plan(net, reason_code="key_lost"))
     restart(net, 21)

@@ -568,7 +568,7 @@ def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: NodeSto
     reader = sqlite3.connect(node.folder / name, isolation_level=None)
     reader.execute("BEGIN")
     reader.execute("SELECT count(*) FROM sqlite_master").fetchall()
-    with pytest.raises(StoreError, match=f"{name}: another program is reading it"):
+    with pytest.raises(StoreError, match=f"{name}: another program is reading the database"):
         node.bodies.erase([gone.record_hash])
     assert node.bodies.state(gone.record_hash) == "erased"
     reader.close()

@@ -181,7 +181,7 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     with node.stores.database.transaction():
         node.stores.database.write("DROP TRIGGER cosigned_never_back")
         node.stores.database.write("UPDATE cosigned SET root = ? WHERE origin = ?", (bytes(32), ORIGIN))
-    with pytest.raises(VerificationError, match="not part of the leaves"):
+    with pytest.raises(VerificationError, match="that this node cosigned last"):
         node.witnessing.witness.cosign_held(newest(three), NOW_S)
     assert node.witnessing.witness.latest(ORIGIN).size == latest.size
 

@@ -60,10 +60,10 @@ def test_a_killed_server_keeps_what_was_committed_and_the_connection_ends(postgr
                 postgres.kill()
                 postgres.start()
 
-        with pytest.raises(StoreError, match="the connection ended"):
+        with pytest.raises(StoreError, match="the connection was lost"):
             interrupted()
         assert database.is_lost
-        with pytest.raises(StoreError, match="the connection ended"):
+        with pytest.raises(StoreError, match="the connection was lost"):
             add(database, 3)
     with open_database(address, [NOTES]) as again:
         assert numbers(again) == [1]
@@ -101,7 +101,7 @@ def test_who_stands_still_inside_a_transaction_keeps_nobody_out(
                     Lease(other, "other")
                     add(other, 2)
 
-        with pytest.raises(StoreError, match="idle-in-transaction timeout; the connection ended"):
+        with pytest.raises(StoreError, match="idle-in-transaction timeout; the connection was lost"):
             stand_still()
         with open_read_only(address, [NOTES]) as seen:
             assert numbers(seen) == [2]

@@ -234,7 +234,7 @@ def test_a_checkpoint_removes_deleted_bytes_or_is_an_error(database: SqliteDatab
     assert reader.execute("SELECT count(*) FROM note").fetchall() == [(2,)]
     with database.transaction():
         assert database.write("DELETE FROM note") == 2
-    with pytest.raises(StoreError, match="another program is reading it"):
+    with pytest.raises(StoreError, match="another program is reading the database"):
         database.checkpoint()
     reader.execute("ROLLBACK")
     reader.close()
