@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from ledger.errors import LedgerError
 
 KEYS_MAX = 4096
-"""Most clients that are remembered. An attacker gets new addresses for nothing, and a bucket takes 200
-bytes. The client that asked longest ago is forgotten first."""
+"""Most clients that are remembered, because new addresses cost an attacker nothing and a bucket takes 200
+bytes. The least recently seen client is forgotten first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,10 +40,11 @@ LOG_REQUESTS = Rate(per_second=2_000.0, burst=40_000.0)
 """Reads of a log by all other nodes together: 88 nodes that fetch the log at once. All strangers together
 have as many again, so that they cannot keep the witnesses out."""
 ADDRESS_TIME = Rate(per_second=0.5, burst=30.0)
-"""Processor seconds on the thread of the databases for a network. A whole town may share an address."""
+"""Rate limit in processor seconds on the database thread for one network. A whole town may share an address.
+"""
 KEY_TIME = Rate(per_second=0.05, burst=10.0)
-"""Processor seconds for the key of a slip or a link, from all addresses together: a page of eleven school
-years some fifty times at once, and then every four seconds."""
+"""Rate limit in processor seconds for the key of a slip or a link, from all addresses together. It allows
+about fifty loads of a page with eleven school years at once, and then one every four seconds."""
 
 
 class OverLimit(LedgerError):
@@ -119,7 +120,7 @@ class Limits:
     """The token buckets that count requests and bytes."""
 
     def __init__(self) -> None:
-        """Create the token buckets for requests, bytes, batches and reads of each log."""
+        """Begin with full buckets."""
         self._requests = TokenBuckets(ASKER_REQUESTS)
         self._bytes = TokenBuckets(ASKER_BYTES)
         self._strangers = TokenBuckets(STRANGER_BYTES)

@@ -44,7 +44,7 @@ def look_for_lost_contents(stores: Stores, own: OwnLog, contents: RecordContents
 
 
 def _note_lost_words(stores: Stores, state: ChainState, key_rows: Sequence[int]) -> None:
-    """Note a loss if hourly entries or rows of the journal cannot be decrypted: families speak in these.
+    """Record a loss if hourly entries or journal rows cannot be decrypted: they contain families' requests.
 
     ``key_rows`` are the lost rows of data keys that hourly entries need.
     """

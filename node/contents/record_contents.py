@@ -147,12 +147,12 @@ class RecordContents:
             self._bodies.summaries.forget()
 
     def note_sent_again(self, entry_ids: Set[bytes]) -> None:
-        """Stop asking for those of the entries that are complete now."""
+        """Stop asking authors to resend those of these entries whose contents are now complete."""
         asked = self.missing_bodies & entry_ids
         self.missing_bodies -= {entry_id for entry_id in asked if not self.is_missing_bodies(entry_id)}
 
     def make_entry_due(self) -> None:
-        """Forget when the last hourly entry was made. Call this inside a transaction."""
+        """Make the hourly entry due now. Call this inside a transaction."""
         self._journal.set_entry_made(0)
 
     @property
@@ -240,5 +240,5 @@ def _submission_of(candidate: Candidate) -> Submission:
 
 def _schema_of(authority: Authority) -> RecordSchema:
     """Return the record schema of the roster version that is in force in the log."""
-    assert authority.roster is not None, "a leaf that stands has an adopted roster before it"
+    assert authority.roster is not None, "a roster is adopted before any other leaf is accepted"
     return authority.roster.record_schema

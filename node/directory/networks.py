@@ -1,4 +1,8 @@
-"""Finds the private networks that an operator has to open, because `pledger.client.networks` refuses them."""
+"""Finds the private networks that an operator must allow in ``node.toml`` before the node can reach its
+peers.
+
+`pledger.client.networks` refuses private addresses by default.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,9 @@ _SITE_PREFIX = {4: 24, 6: 64}
 
 
 def closed_network(url: str, own_url: str, networks: Sequence[Network]) -> Network | None:
-    """Return a network that the operator has to open, so that the node at ``own_url`` reaches ``url``.
+    """Return the private network that must be allowed before the node at ``own_url`` can reach ``url``.
 
-    Returns None if an address of ``url`` is allowed, or if its name does not resolve now.
+    Return None if an address of ``url`` is allowed already, or if its name does not resolve now.
     """
     try:
         addresses = [str(found[4][0]) for found in socket.getaddrinfo(urlsplit(url).hostname, None)]

@@ -21,9 +21,9 @@ _ID_BYTES_MAX = 64
 
 @contextmanager
 def noted_as_running(data: Path, process: str) -> Iterator[None]:
-    """Note in the folder ``data`` that this process is its node, until the block ends.
+    """Record in the folder ``data`` that this process is its running node, until the block ends.
 
-    On a full disk the node runs without the note. Commands then take it for a copy, and ask to stop it.
+    On a full disk the node runs without this record. Commands then mistake it for a copy, and ask to stop it.
     """
     path = data / RUNNING_FILE
     with ExitStack() as stack:

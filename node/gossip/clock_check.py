@@ -115,7 +115,7 @@ class Clocks:
 
 
 class NodeClock(Clocks):
-    """This node's clock. Each reading tells the gate whether the other clocks confirm the time."""
+    """This node's clock. Each reading also updates the gate on whether other clocks confirm the time."""
 
     def __init__(self, rosters: Rosters, own: OwnLog, env: Environment) -> None:
         """Check the clock of ``env`` against the other agencies' clocks and the own log."""
@@ -173,7 +173,6 @@ def check_sender(sent_s: float | None, now_ms: int) -> None:
 
 
 def _time_text(time_s: float) -> str:
-    """Return a time (seconds since 1970) as a text in UTC."""
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M}"
 
 

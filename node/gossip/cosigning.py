@@ -44,20 +44,23 @@ from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
 
 PENDING_MAX_S = 30.0
-"""Longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt."""
+"""Longest time in seconds for which witnesses are asked to cosign the same checkpoint when a newer one
+exists. It is longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt.
+"""
 RETRY_MIN_S, RETRY_MAX_S = 0.4, 40.0
 """First and longest pause before a failed witness is asked again. With jitter that is at most a minute."""
 LOOK_S = 1.0
-"""Seconds between two attempts while this node may not gather. That can change at any moment, with an
-answer of another node or a correction of the clock."""
+"""Seconds between two checks while this node may not gather cosignatures. That can change at any moment, when
+another node answers or the clock is corrected."""
 PAUSE_MIN_S = 0.01
 """Shortest pause of the loop. A shorter pause could be rounded to nothing, and never end."""
 TOLD_AT = 3
-"""Failures in a row before the operator is told. One is normal while a witness fetches new leaves."""
+"""Consecutive failures of a witness before they are logged. One is normal while it fetches new leaves."""
 RETRY_AFTER_MAX_S = 600
 """Longest pause that a witness can demand."""
 TURNS_MAX = 3
-"""Requests in a row to a witness that names a different size. The second request normally succeeds."""
+"""Most consecutive requests to a witness that keeps reporting a different old size. The second request
+normally succeeds."""
 DELAY_CHARS_MAX = 200
 """Most characters of a witness's answer that the status shows."""
 LINES_MAX = 8
@@ -68,7 +71,7 @@ _SECONDS = re.compile(r"[0-9]{1,9}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PendingCheckpoint:
-    """The checkpoint for which cosignatures are gathered, since a time of the event loop."""
+    """The checkpoint for which cosignatures are being gathered, and the event loop time when that began."""
 
     note: bytes
     checkpoint: Checkpoint
@@ -77,7 +80,7 @@ class PendingCheckpoint:
 
 @dataclass(frozen=True, slots=True)
 class OtherSizeAnswer:
-    """The answer of a witness that has cosigned a different size before than this node assumed."""
+    """A witness's answer that the size it cosigned last differs from the size that this node assumed."""
 
     size: int
 
@@ -167,7 +170,6 @@ class CosignatureCollector:
 
     @property
     def _origin(self) -> str:
-        """The name of the own log."""
         return str(self._own.origin)
 
     def choose(self, at: float, now_s: int) -> PendingCheckpoint | None:
@@ -377,7 +379,6 @@ class Cosigning:
         self.wake()
 
     def _note_delay(self, agency: str, answer: RetryAnswer | None) -> None:
-        """Store since when a witness does not cosign, and its last answer; None ends the delay."""
         reason = None if answer is None else answer.reason[:DELAY_CHARS_MAX]
         self._witnessing.note_delay(agency, reason, self._collector.witnesses, self._env.now_ms())
 

@@ -1,4 +1,4 @@
-"""Hands the proof of an open fork to all other nodes.
+"""Pushes the evidence of an unrepaired fork to all other nodes.
 
 Everything else spreads because nodes pull it. But the node that finds a fork is often a second copy of the
 forked log's node, at an address that nobody knows. One piece of evidence is enough to stop the log
@@ -27,14 +27,14 @@ ANSWER_S = 10.0
 
 
 def post_evidence(piece: bytes) -> Procedure[None]:
-    """Hand a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
+    """Send a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
     response = yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=TEXT)
     if response.status != 404:
         check_answer(response)
 
 
 class EvidencePush:
-    """Sends each open fork to each agency, until the agency has answered."""
+    """Sends the evidence of each unrepaired fork to each agency, retrying until the agency has answered."""
 
     def __init__(self, rosters: Rosters, replicas: Replicas, client: PeerClient, env: Environment) -> None:
         self._rosters = rosters
@@ -47,7 +47,7 @@ class EvidencePush:
         )
 
     async def send_due(self) -> None:
-        """Send the evidence that an agency has not taken yet, unless the agency has just failed."""
+        """Send evidence to the agencies that have not accepted it yet, except those that are backed off."""
         forks = await self._env.run_in_db_thread(self._replicas.open_forks)
         untold = ((agency, origin) for origin in forks for agency in self._rosters.others)
         due = [

@@ -1,6 +1,6 @@
 """Fetches logs from folders. In ``node.toml``, `[peers]` may name a folder instead of an address.
 
-`pledger export` writes the folder, on a USB stick or on a disk that agencies share. The files are fetched
+`pledger export` writes the folder, on a USB drive or on a disk that agencies share. The files are fetched
 and checked by the same code as the answers of a node. Then this node cosigns the other agencies' logs, and
 stores the cosignatures for its own log. So logs are certified even if their nodes have no connection.
 """
@@ -110,7 +110,6 @@ class FolderPulls:
         return new
 
     def _add_rosters(self, pairs: list[SignedRoster]) -> None:
-        """Store the roster versions that this node does not have yet."""
         for pair in pairs[len(self._rosters) :]:
             self._replicas.add_roster(pair)
 
@@ -223,7 +222,6 @@ def _rosters_in(source: Source, ledger_id: bytes) -> list[SignedRoster]:
 
 
 def _checkpoint(source: Source, origin: Origin) -> bytes | None:
-    """Return the checkpoint of a log in a folder; None if the folder does not have the log."""
     return read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
 
 
@@ -234,7 +232,6 @@ def _eras_in(source: Source, ledger: str, agencies: Iterable[str]) -> list[tuple
 
 
 def _log_fault(origin: str, detail: str) -> None:
-    """Write an event about a problem in a folder."""
     jsonlog.event("folder.fault", level=logging.WARNING, origin=origin, detail=detail)
 
 

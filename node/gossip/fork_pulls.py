@@ -1,6 +1,6 @@
 """Fetches the forks of a log from another node, or from the files of a dossier, in the same steps.
 
-If no stored branch contains a checkpoint, this module first finds where the histories part, which takes a
+If no stored branch contains a checkpoint, this module first finds where they diverge, which takes a
 tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unexplained
 notes are fetched too, if the node shows any. Everything is checked before it is stored. If a piece of
 evidence is false, the error counts against the node that sent the piece.
@@ -37,7 +37,7 @@ from pledger.protocol.procedures import (
 )
 
 PARTS_MAX = 1024
-"""Most pulls of a branch in a row. The limit for a branch's bytes ends them long before."""
+"""Most consecutive pulls of one branch. Normally the limit on a branch's bytes is reached much earlier."""
 
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 """Function that runs a client procedure against the other node, or against the files."""
@@ -111,7 +111,7 @@ class ForkPulls:
     async def _find_fork_point(
         self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
     ) -> ForkPoint | None:
-        """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
+        """Return where a fetched history diverges from the stored branches, fetching tiles as needed."""
         tiles = FetchedTiles(size)
         while True:
             try:
@@ -158,14 +158,14 @@ class ForkPulls:
         return True
 
     async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
-        """Continue this node's copy of the main branch with leaves from a branch of another node.
+        """Extend this node's main branch with leaves from a side branch of another node.
 
-        The main branch of that node is another history, so the node has this main branch as a further branch.
+        That node saw the other history first, so it stores this node's main branch as a side branch.
         """
         copy = self._replicas.replica_of(origin)
         if copy is None:  # only this node itself continues its own log
             return False
-        with suppress(Refused):  # the leaf breaks a rule: it may stand on a branch, not in a copy
+        with suppress(Refused):  # the leaf breaks a rule: only a side branch may have it
             return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
         return False
 

@@ -1,13 +1,14 @@
-"""Spreads logs and roster versions: this node watches the heads of some other nodes, and pulls their news.
+"""Spreads logs and roster versions between nodes.
 
-Up to three agencies are watched by long poll. The first is the next agency in the roster, so that every
-agency is watched by somebody. The rest are random, and change every few minutes. If an agency is ahead of
-this node, the log is pulled from that agency (`node.gossip.log_pulls`). Every agency is also asked for its
-own log now and then. So a node learns the truth within minutes, even if all watched agencies lie. Heads only
-start pulls, and everything that is pulled is checked. Agencies that fail or lie are asked less often.
+A node's *heads* are the sizes and roots of all logs that it has. This node watches the heads of up to three
+agencies by long poll. The first is the next agency in the roster, so that every agency is watched by
+somebody. The rest are random, and change every few minutes. If an agency has more of a log than this node,
+the log is pulled from that agency (`node.gossip.log_pulls`). Every agency is also asked for its own log now
+and then, so a node catches up within minutes even if all watched agencies lie. Heads only trigger pulls, and
+everything that is pulled is verified. Agencies that fail or lie are asked less often.
 
-The node also looks at the heads of its own log. If another node has a checkpoint that this node does not
-know, this node was restored or copied. Then the node stops sequencing.
+The node also checks what others report about its own log. If another node has a checkpoint that this node
+does not know, this node was restored or copied, and becomes read-only.
 """
 
 from __future__ import annotations
@@ -51,11 +52,11 @@ from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_checkpoint, fetch_file, fetch_head_list
 
 WATCHED_MAX = 3
-"""Agencies that are watched at a time. News passes 89 nodes in some four steps, and one honest agency is
-enough for that."""
+"""Most agencies that are watched at a time. An update reaches 89 nodes in about four hops, as long as each
+node watches one honest agency."""
 REDRAW_S = 180.0
-"""Average seconds for which an agency is watched. If only attackers were drawn, they can hide news for
-some minutes."""
+"""Average seconds for which an agency is watched before another is chosen. So even if all watched agencies
+are attackers, they can hide an update for only a few minutes."""
 OWNERS_ROUND_S = 600.0
 """Seconds in which every agency is asked for its own log once. With 88 agencies this means a request every
 seven seconds."""
@@ -64,7 +65,8 @@ ANSWER_TIMEOUT_S = 20.0
 ROSTERS_AT_ONCE = 16
 """Most roster versions that are fetched in a row. A ledger has a new version every few years."""
 POLLS = Rate(per_second=2.0, burst=8.0)
-"""Limit for answers from an agency in each `pull_interval_s`, even if the agency always has news."""
+"""Rate limit for polling one agency, per `pull_interval_s`. It applies even if the agency always has updates.
+"""
 Choose = Callable[[str | None], str | None]
 """Returns the agency to watch, given the agency that is watched now; None if no agency is free."""
 
@@ -87,7 +89,7 @@ class Gossip:
         clock: NodeClock,
         env: Environment,
     ) -> None:
-        """Prepare the exchange. Nothing runs before `loops`."""
+        """Store the collaborators. Polling starts when the caller runs `loops`."""
         self._config = config
         self._rosters = rosters
         self._own = own
@@ -139,7 +141,7 @@ class Gossip:
         return next((name for name in ring if name == chosen or self._is_free(name)), None)
 
     def _is_free(self, name: str) -> bool:
-        """Return whether an agency can be watched: not watched yet, not in a pause, and with an address."""
+        """Return whether an agency can be watched: it is not watched or backed off, and has an address."""
         is_due = name not in self._shown.watched and self._client.backoff.due_at(name) <= loop_time()
         return is_due and bool(self._peers.addresses(name))
 
@@ -159,9 +161,9 @@ class Gossip:
                 self._client.fail(agency, error)
                 self._shown.forget(agency)
                 return
-            if is_known:  # a first answer proves little, and a liar's pauses would stay short
+            if is_known:  # not after the first answer, or a dishonest agency would never be backed off
                 self._client.backoff.clear(agency)
-            if not is_news and loop_time() - asked_at < wait_s / 2:  # the agency does not let polls wait
+            if not is_news and loop_time() - asked_at < wait_s / 2:  # the agency refuses long polls
                 await asyncio.sleep(jitter(self._env.random, self._interval_s))
 
     async def _poll(self, agency: str, wait_s: int) -> bool:
@@ -180,7 +182,7 @@ class Gossip:
         if answer.ledger_id != self._rosters.ledger_id:
             raise VerificationError("{agency} belongs to another ledger", agency)
         after = merge(before, answer)
-        if after.digest == since:  # without news the right answer is 304, after a wait
+        if after.digest == since:  # if nothing has changed, the right answer is 304, after a wait
             raise Malformed("{agency} reports old data as new", agency)
         self._clock.observe_time(agency, after.now_s)
         # if the known heads were forgotten meanwhile, all heads are checked again
@@ -204,9 +206,9 @@ class Gossip:
             self._pulls.follow_row(agency, origin, row, is_news=row in news)
 
     async def _check_own_log(self, agency: str) -> None:
-        """Fetch and check a checkpoint of the own log from an agency that shows an unknown state of it.
+        """Fetch and check an agency's checkpoint of this node's log, after it reported an unknown state.
 
-        If the checkpoint is genuine, this node was restored or copied, and stops sequencing.
+        If the checkpoint is genuine, this node was restored or copied, and becomes read-only.
         """
         with contextlib.suppress(Unreachable):
             fetched = await self._client.drive(agency, lambda: fetch_checkpoint(self._own.origin))
@@ -227,7 +229,7 @@ class Gossip:
             except (StoreError, Conflict) as error:  # an error of this node, not of the agency
                 jsonlog.fault("roster.failed", error, version=version)
                 return
-            except VerificationError:  # it may follow another history
+            except VerificationError:  # the agency's rosters may have diverged earlier
                 await self._keep_rival(agency, version - 1)
                 raise
 
@@ -249,14 +251,15 @@ class Gossip:
         return raw, signatures
 
     async def _keep_rival(self, agency: str, last: int) -> None:
-        """Find where an agency's rosters up to version ``last`` leave this node's, and keep that evidence.
+        """Find the roster version at which an agency diverges from this node, and store it as evidence.
 
-        The search goes back from ``last``, and an agency that shows no valid rival proves nothing.
+        The search goes back from version ``last``. Nothing is stored unless the other roster is validly
+        signed.
         """
         for version in range(last, max(1, last - ROSTERS_AT_ONCE), -1):
             if version in self._rosters.rivals:
                 return
-            with contextlib.suppress(VerificationError):  # the histories may part earlier
+            with contextlib.suppress(VerificationError):  # the rosters may diverge at an earlier version
                 pair = await self._fetch_roster(agency, version)
                 if pair[0] != self._rosters[version - 1].raw:
                     await self._env.run_in_db_thread(self._rosters.add_rival, version, pair)

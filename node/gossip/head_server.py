@@ -1,4 +1,4 @@
-"""Shows this node's heads to the other nodes, and holds their long polls until a head changes."""
+"""Serves the size and root of each log here to other nodes, and holds their long polls until one changes."""
 
 from __future__ import annotations
 

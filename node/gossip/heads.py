@@ -1,4 +1,4 @@
-"""Publishes the heads of all logs on this node, and finds news in the heads that other nodes publish."""
+"""Publishes the size and root of each log on this node, and compares them with what other nodes publish."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Tells the other nodes that this agency has a new address, and learns theirs.
+"""Tells the other nodes that this agency has a new address, and learns their new addresses.
 
-The address stands on a card in the agency's log, and nodes fetch that log from the old address. So a node
-that has moved hands its card to each node that lacks the move. The receiver believes the root key, not the
-sender, and takes nothing from the card but an address to try. Keys still come only from the log.
+The address is on a card in the agency's log, but nodes fetch that log from the old address. So a node that
+has moved sends its card to each node that does not have it yet. The receiver trusts the root key's signature,
+not the sender, and takes nothing from the card but an address to try. Keys still come only from the log.
 """
 
 from __future__ import annotations
@@ -30,17 +30,19 @@ from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_head_list, post_card
 
 LOOK_S = 1.0
-"""Seconds between two looks at the own cards."""
+"""Seconds between two checks whether this agency's address has changed."""
 PAUSE_MAX_S = 60.0
-"""Longest pause for an agency. The questions never end, because a restored node forgets the address."""
+"""Longest pause in seconds between two checks of an agency. The checks never end, because a node that is
+restored from a backup forgets the address."""
 ANSWER_S = 10.0
 """Seconds to wait for an agency. A silent node must not hold up the round."""
 OFFERS_MIN = 4
-"""Offers after which an agency that still lacks the move is reported: a quarter of a minute at first."""
+"""Attempts after which an agency that still lacks the new address is reported to the operator. The first four
+take about 15 seconds."""
 
 
 class AddressExchange:
-    """Offers the own card to the agencies that lack the move, and takes the cards that they offer."""
+    """Sends the card with this agency's new address to other agencies, and receives such cards from them."""
 
     def __init__(
         self,
@@ -53,7 +55,7 @@ class AddressExchange:
         pulls: LogPulls,
         env: Environment,
     ) -> None:
-        """Prepare the exchange. Nothing is offered before `run`."""
+        """Store the collaborators. Nothing is sent before `run`."""
         self._rosters = rosters
         self._stores = stores
         self._own = own
@@ -68,7 +70,10 @@ class AddressExchange:
         self._faults: dict[str, jsonlog.LastingFault] = {}
 
     async def take(self, raw: bytes, run: RunInDbThread) -> None:
-        """Try the addresses on an offered card, if it is news; raise as `parse_card_entries` does."""
+        """Try the addresses on a card that another node has sent, if the card is newer than all known cards.
+
+        Raise the same errors as `parse_card_entries`.
+        """
         cards = await run(parse_card_entries, raw, self._rosters[-1], self._rosters.ledger_id)
         for agency, signed in cards.items():
             if agency in self._rosters.others and self._peers.note_offered(agency, signed):
@@ -77,7 +82,7 @@ class AddressExchange:
                 await self._pulls.fetch(parse_origin(signed.card.origin))
 
     async def run(self) -> None:
-        """Offer the own card to the agencies that are due, without end, once this agency has moved."""
+        """After a change of address, keep sending this agency's card to the agencies that lack it."""
         while True:
             await asyncio.sleep(LOOK_S)
             cards = self._own.sequencer.state.authority.cards
@@ -104,7 +109,7 @@ class AddressExchange:
             fault.note(error)
 
     async def _offer(self, agency: str, move: Place, newest: PlacedCard) -> None:
-        """Hand the ``newest`` card to an agency, unless its copy of the own log goes beyond the ``move``."""
+        """Send the ``newest`` card to an agency, unless it already has the leaf at ``move``."""
         if await self._fetch_end(agency) > move:
             self._offers.pop((agency, move), None)
             return
@@ -115,13 +120,13 @@ class AddressExchange:
     async def _fetch_end(self, agency: str) -> Place:
         """Return the place of the first leaf of the own log that an agency lacks."""
         heads = await self._client.drive(agency, lambda: fetch_head_list(None, 0))
-        assert heads is not None, "only who names a digest hears that nothing is new"
+        assert heads is not None, "a request without a digest is never answered with 304"
         rows = (row for row in heads.rows if row.agency == self._own.origin.agency and row.size)
         return max((Place(row.era, row.size) for row in rows), default=Place(1, 0))
 
     def _card_entry(self, placed: PlacedCard) -> bytes:
         leaf = self._stores.histories.leaf(self._own.origin, placed.place)
-        assert leaf is not None, "the card stands in the own log"
+        assert leaf is not None, "the card is in the own log"
         return format_card_entries([leaf.entry])
 
 

@@ -81,7 +81,7 @@ class PeerClient:
     async def ask_time(self, agency: str) -> None:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
         head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
-        assert head_list is not None, "only who names a digest hears that nothing is new"
+        assert head_list is not None, "a request without a digest is never answered with 304"
         self._clock.observe_time(agency, head_list.now_s)
 
     def fail(self, agency: str, error: LedgerError) -> None:

@@ -1,4 +1,5 @@
-"""Remembers the heads that other nodes have shown last. They only start pulls, and prove nothing."""
+"""Remembers the log sizes and roots that other nodes reported last. They are unverified, and only trigger
+pulls."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ from pledger.protocol.messages import Unreachable, WrongCertificate
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outage:
-    """The first and the last of the requests in a row that an agency's node has not answered."""
+    """A period in which an agency's node has answered no request: the times of the first and last failure."""
 
     since_ms: int
     last_ms: int
@@ -37,7 +37,7 @@ class Peers:
         self._own = own
         self._replicas = replicas
         self.asked_since_ms: int | None = None
-        """Since when this node asks the others what they hold of its log; None before the start."""
+        """Since when this node asks the others for their copies of its log; None before the start."""
         self.wrong_servers: Mapping[str, Mapping[str, str]] = {}
         """For each agency, the addresses where something else than its node answered last."""
         self.peer_errors: Mapping[str, str] = {}
@@ -47,10 +47,10 @@ class Peers:
         self.unaware: tuple[str, ...] = ()
         """The agencies that answer, but do not fetch the card with this node's new address."""
         self._offered: Mapping[str, SignedCard] = {}
-        """For each agency, the newest card that it has handed over. Only the addresses are used."""
+        """For each agency, the newest card that it has sent. Only the addresses are used."""
 
     def note_start(self, now_ms: int) -> None:
-        """Note the time at which this node begins to ask the others."""
+        """Record when this node began to ask the other agencies for their copies of its log."""
         self.asked_since_ms = now_ms
 
     def note_error(self, agency: str, error: LedgerError) -> None:
@@ -83,11 +83,15 @@ class Peers:
                 jsonlog.event("address.other", level=logging.WARNING, agency=agency, url=url, detail=detail)
 
     def note_unaware(self, agencies: tuple[str, ...]) -> None:
-        """Store the value of ``unaware``."""
+        """Record which agencies have not yet fetched this node's new address."""
         self.unaware = agencies
 
     def note_offered(self, agency: str, signed: SignedCard) -> bool:
-        """Keep a card that the agency's root key has signed, if no known card is as new; return whether."""
+        """Keep a card that an agency has sent if it is newer than all known cards; return whether it was
+        kept.
+
+        The caller has verified the root key's signature.
+        """
         is_news = all(signed.card.rank > known.rank for known in self._cards(agency))
         if is_news:
             self._offered = {**self._offered, agency: signed}

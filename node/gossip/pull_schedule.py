@@ -111,14 +111,12 @@ or -1 if the agency does not have the log."""
 
 @dataclass(frozen=True, slots=True)
 class _RunningPull:
-    """A pull that is running, and the time at which it started."""
-
     task: asyncio.Task[None]
     started: float
 
 
 class Pulls:
-    """The pulls of a node: claims, errands, and running pulls."""
+    """Schedules the downloads of logs from other agencies, and limits how many run at once."""
 
     def __init__(
         self, pull: Pull, is_news: Callable[[HeadRow], bool], peers: Backoff[str], pairs: Backoff[PeerAndLog]

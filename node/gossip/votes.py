@@ -23,7 +23,7 @@ from pledger.protocol.environment import Environment
 from pledger.protocol.join_request import fetch_votes
 
 LOOK_S = 1.0
-"""Seconds between two looks into the agency's directory."""
+"""Seconds between two checks of the agency's directory for new rosters and votes."""
 PAUSE_MAX_S = 40.0
 """Longest pause between two rounds; with jitter a minute. Votes may take days, and the last voter's node asks
 at once."""
@@ -32,13 +32,13 @@ ANSWER_S = 10.0
 
 
 class VoteCollector:
-    """Completes the draft that this agency has voted for, and lets new rosters take effect without a
+    """Gathers votes for the roster draft that this agency has signed, and applies new rosters without a
     restart."""
 
     def __init__(
         self, config: Config, rosters: Rosters, gossip: Gossip, client: PeerClient, env: Environment
     ) -> None:
-        """Prepare the exchange. Nothing is read before `run`."""
+        """Store the collaborators. Nothing is read before `run`."""
         self._config = config
         self._rosters = rosters
         self._gossip = gossip
@@ -87,7 +87,7 @@ class VoteCollector:
             self._backoff.clear_all()
 
     async def _collect(self, ballot: Ballot) -> None:
-        """Ask all other nodes for their votes, and install the draft once it is carried."""
+        """Ask all other nodes for their votes, and install the draft once it has enough."""
         for raw in filter(None, await asyncio.gather(*map(self._ask, self._rosters.others))):
             with suppress(Unforeseen), contained("peer"):  # logged; the other nodes' votes still count
                 ballot = await self._env.run_in_thread(ballot.with_votes, raw)

@@ -26,7 +26,7 @@ class Candidate:
 
 
 class Contents(Protocol):
-    """Judges and stores what comes with entries. A commit calls the methods in the order given here."""
+    """Checks and stores the private contents of entries. A commit calls the methods in this order."""
 
     def open(self, data: bytes, sealing_seeds: Sequence[bytes]) -> Candidate:
         """Decrypt and parse a submission; raise `LedgerError` if that fails."""
@@ -34,7 +34,8 @@ class Contents(Protocol):
     def judging(self, candidates: Sequence[Candidate], hour: int) -> AbstractContextManager[None]:
         """Return the context, inside the transaction, in which `admit`, `restore` and `write` are called.
 
-        ``candidates`` are the entries that may reach `admit`. Nothing is read ahead for a forgery or a copy.
+        ``candidates`` are the entries whose data should be prefetched. Forged and duplicate entries are left
+        out.
         """
 
     def admit(self, candidate: Candidate, judged: JudgedLeaf, after: ChainState) -> bool:
@@ -50,7 +51,7 @@ class Contents(Protocol):
         """Write the contents that were accepted since the last call. Their leaves are written already."""
 
     def note_sent_again(self, entry_ids: Set[bytes]) -> None:
-        """Note that a commit is on disk in which these entries of the log came again."""
+        """Note that these entries were resubmitted, and that their restored contents are on disk."""
 
     def make_entry_due(self) -> None:
-        """Have the node write its hourly entry at the next opportunity. This is no part of a commit."""
+        """Make the node write its hourly entry at the next opportunity. This is not part of a commit."""

@@ -28,7 +28,7 @@ class Keyring:
         self.add(secrets)
 
     def add(self, secrets: Mapping[str, bytes]) -> None:
-        """Take the secrets of the key file again, after a command has added the keys of a new era."""
+        """Add the secrets of a reloaded key file, after a command has written the keys of a new era to it."""
         added = {(use_of(name), public_key_of(name, seed)): seed for name, seed in secrets.items()}
         self._seeds = self._seeds | added  # replaced, because two threads read it
 

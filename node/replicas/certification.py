@@ -227,7 +227,6 @@ class Certification:
         return missing if missing or self._store.certified_size(origin) < size else None
 
     def _branch_of(self, checkpoint: Checkpoint) -> str | None:
-        """Return the branch that contains a checkpoint, or None."""
         return self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
 
     def _state(self, origin: str, branch: str) -> ChainState:

@@ -1,13 +1,13 @@
 """Copies the logs of other agencies: fetches new leaves, checks them by the auditor's rules, and stores them.
 
-A copy is made in these steps: fetch the checkpoint, read the new leaves from the static tree, judge each
-leaf, compare the root, and store leaves and checkpoint in a single transaction. The checks do not depend on
-the sender, and nothing false is stored. If a node shows another history than the stored leaves, its answer is
-refused with an error that says so.
+A copy is made in these steps: fetch the checkpoint, download the new leaves, check each leaf, compare the
+root, and store leaves and checkpoint in a single transaction. The checks do not depend on the sender, and
+nothing invalid is stored. If a node serves a history that differs from the stored leaves, its answer is
+refused with an error.
 
 `ReplicaIndex` has a copy of each era of each other agency, and of the earlier eras of this node's own log.
-The first leaf of a later era names the state that the era keeps. Leaves of the era can be judged only after
-this state.
+The first leaf of a later era names the part of the old log that the era continues. That part must be stored
+before the era's leaves can be checked.
 """
 
 from __future__ import annotations
@@ -43,8 +43,7 @@ PULL_BUNDLES_MAX = 16
 """Most bundles that are fetched at a time: 4,096 entries, typically 2 MB in memory. A log that is further
 ahead is fetched in parts."""
 PULL_BYTES_MAX = 8 * 1024 * 1024
-"""Number of fetched bytes after which no further bundle is fetched, because the fetched leaves are not judged
-yet."""
+"""Downloaded bytes after which a pull fetches no further bundle. This limits unverified data in memory."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -212,7 +211,11 @@ class Replica:
         return len(leaves)
 
     def _check_versions(self, pulled: PulledLeaves) -> None:
-        """Raise `LaterLeaf` for a leaf of a later version, unless the log's key shows it to be forged."""
+        """Raise `LaterLeaf` if a leaf has a newer format than this version can read.
+
+        If the log's key is known, the leaves are first checked against the signed checkpoint, so that a
+        forged leaf raises `VerificationError` instead.
+        """
         later = next(filter(later_version, pulled.leaves), None)
         if later is None:
             return
@@ -229,8 +232,7 @@ class Replica:
     ) -> tuple[ChainState, list[StoredLeaf]]:
         """Judge the leaves bundle by bundle; return the new state and the leaves to store.
 
-        If all leaves of a bundle are plain, the result of the fast path is used. Otherwise each leaf is
-        judged.
+        A bundle that the fast path has accepted as a whole is not judged again leaf by leaf.
         """
         state, leaves = self.state, list[StoredLeaf]()
         new: set[bytes] = set()
@@ -265,8 +267,8 @@ class Replica:
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
-        Raise `Refused` for rules that a leaf of the main branch breaks, and `MissingData` if something is
-        missing.
+        Raise `Refused` if a leaf of the main branch breaks a rule, and `MissingData` if a verdict needs data
+        that is not stored.
         """
 
         def is_seen(entry_id: bytes) -> bool:
@@ -301,8 +303,7 @@ class Replica:
                 self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root, branch=self.branch)
 
     def _check_root(self, state: ChainState, checkpoint: Checkpoint, consistency: tuple[bytes, ...]) -> None:
-        """Raise `VerificationError` unless the leaves up to ``state`` and the checkpoint are of the same
-        history."""
+        """Raise `VerificationError` unless the checkpoint is consistent with the leaves up to ``state``."""
         size, root = state.size, state.tree.root()
         if checkpoint.size > size:
             check_consistency(size, checkpoint.size, consistency, root, checkpoint.root)
@@ -340,8 +341,8 @@ ERAS_AHEAD_MAX = 8
 """Largest difference between an era that another node names and the newest stored era. An honest agency opens
 eras one by one."""
 ERAS_MAX = 50
-"""Most copied eras of an agency, without eras that a roster version excludes. An honest agency opens an era
-only in an emergency. Each era makes every question about the log slower."""
+"""Most eras of one agency that are copied, not counting eras that a roster version has cut off. An honest
+agency opens an era only in an emergency, and each era slows down every lookup in the log."""
 
 
 class ReplicaIndex:
@@ -398,7 +399,7 @@ class ReplicaIndex:
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
 
     def is_within_reach(self, origin: Origin) -> bool:
-        """Return whether the limits on an agency's number of log repairs allow fetching this new era."""
+        """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`."""
         eras = self._eras.get(origin.agency, [])
         newest = eras[-1].era if eras else 1
         is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
@@ -451,8 +452,8 @@ class ReplicaIndex:
     def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Replica:
         """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
-        If the agency already has `ERAS_MAX` excluded eras, raise `VerificationError` for another excluded
-        era.
+        Raise `VerificationError` if a roster version has cut off this era, and the agency already has
+        `ERAS_MAX` such eras.
         """
         replica = self.begin(origin, opening)
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))

@@ -28,7 +28,7 @@ from node.store.log_stores import LogStores
 
 
 class Replicas:
-    """Stores the logs received from other agencies, and passes news about the own log to `OwnLog`."""
+    """Stores the logs received from other agencies, and tells `OwnLog` what peers report about it."""
 
     def __init__(self, config: Config, rosters: Rosters, stores: LogStores, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
@@ -99,7 +99,7 @@ class Replicas:
         return [self._own.origin, *(replica.origin for replica in self.index.all())]
 
     def open_forks(self) -> dict[Origin, bytes]:
-        """Return a piece of evidence for each agency's newest era that has forked."""
+        """Return one piece of evidence for each unrepaired fork, by log."""
         evidence = self.forks.evidence
         states = ((origin, self.state_of(origin.agency)) for origin in map(parse_origin, evidence.origins()))
         newest = sorted((origin for origin, state in states if state and state.origin == origin), key=str)
@@ -182,9 +182,10 @@ class Replicas:
         return new
 
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
-        """Store the cosignatures on checkpoints of a stored log; return the transitions still missing.
+        """Store the cosignatures on checkpoints of a stored log.
 
-        The result is that of `Certification.missing_transitions`: a list of roster versions, or None.
+        Return the roster versions that still lack a certified checkpoint, as
+        `Certification.missing_transitions` does, or None if the log is fully certified.
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):

@@ -39,7 +39,10 @@ class QuorumState:
 
 
 def quorum_state(node: Node, hour: int) -> QuorumState:
-    """Return how the other agencies stand. ``hour`` is the hour of this node's clock, since 1970."""
+    """Return which other agencies are failing, and how many more may fail before the quorum is lost.
+
+    ``hour`` is the hour of this node's clock, since 1970.
+    """
     forked = {origin.agency for origin in node.replicas.open_forks()}
     found = (_failure_of(node, agency, hour, is_forked=agency in forked) for agency in node.rosters.others)
     failing, roster = tuple(filter(None, found)), node.rosters[-1]

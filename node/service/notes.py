@@ -62,7 +62,7 @@ class ScrubNote:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NotifiedNote:
-    """The program that was to be notified last, and the hashes of the findings that it knows."""
+    """The last alert: the program that was called, and the hashes of the findings that it has been sent."""
 
     command: list[str]
     findings: list[str]

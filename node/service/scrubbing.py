@@ -21,24 +21,25 @@ from pledger.base import jsonlog
 from pledger.protocol.environment import Environment
 
 IDLE_S = 60.0
-"""Seconds after the start until the first step, and between two looks whether a round is due."""
+"""Seconds after the start until the first step, and between two checks whether a round is due."""
 ROUND_S = 24 * 3600
 """Seconds from the start of a round to the start of the next."""
 HURRY_S = 3 * 24 * 3600
-"""Age of a round from which on it takes half of the thread's time, so that it ends within the week."""
+"""Duration after which an unfinished round takes half of the database thread's time, so that it ends within
+the week."""
 PAUSE_FACTOR = 20
-"""How many times as long as a step the pause after it is, while there is no hurry."""
+"""Length of the pause after a step, as a multiple of the step's duration, until `HURRY_S` has passed."""
 PAUSE_MAX_S = 1.0
-"""Longest pause. A step seems long if it has waited for the thread."""
+"""Longest pause in seconds. Without it, a step that had to wait for the thread would cause a long pause."""
 NOTE_S = 60
-"""Seconds between two notes of the position."""
+"""Seconds between two saves of the current position."""
 
 
 class Scrubbing:
-    """The rounds of checks of a running node. Only the thread of the databases calls `step`."""
+    """Checks a running node's databases for damage, a few rows at a time, on the database thread."""
 
     def __init__(self, stores: Stores, data: Path) -> None:
-        """Go on where the note in the folder ``data`` says."""
+        """Resume from the position that is saved in the folder ``data``."""
         self._stores = stores
         self._path = data / SCRUB_FILE
         self._note = read_note(self._path, ScrubNote) or ScrubNote()
@@ -83,7 +84,7 @@ class Scrubbing:
         return min(step_s * factor, PAUSE_MAX_S)
 
     async def run(self, env: Environment) -> None:
-        """Make steps and pauses, without end."""
+        """Check the databases step by step, with pauses, until the task is cancelled."""
         failure, pause_s = jsonlog.LastingFault("scrub.failed"), IDLE_S
         while True:
             await asyncio.sleep(pause_s)

@@ -1,6 +1,6 @@
-"""Stores evidence of forks and unexplained notes by log, for each era at most as many as the rules keep.
+"""Stores the evidence of forks and the unexplained checkpoints of each log, up to a limit for each era.
 
-Two nodes may have seen different notes and branches. But the order in which evidence arrives makes no
+Two nodes may have seen different checkpoints and branches. But the order in which evidence arrives makes no
 difference (`ledger.forks.evidence.kept_evidence`). Methods that write must be called inside a transaction.
 """
 
@@ -36,7 +36,7 @@ would be parsed again for each of them."""
 
 
 class EvidenceStore:
-    """The evidence and the unexplained notes of all logs."""
+    """Stores evidence of forks, and signed checkpoints whose leaves nobody has provided."""
 
     def __init__(self, database: Database) -> None:
         """Use ``database``, which must have been opened with `SCHEMA`."""
@@ -100,7 +100,7 @@ class EvidenceStore:
         return written > 0
 
     def explain(self, origin: str, size: int, root: bytes) -> None:
-        """Delete a suspect checkpoint, because its leaves are stored now."""
+        """Delete an unexplained checkpoint, because its leaves are stored now."""
         self._database.write(
             "DELETE FROM unexplained WHERE origin = ? AND size = ? AND root = ?", (origin, size, root)
         )

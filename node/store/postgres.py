@@ -251,7 +251,6 @@ class PostgresDatabase(Database):
             )
 
     def _run(self, sql: str) -> None:
-        """Run a statement that has no values and returns no rows."""
         self._do(lambda: self._cursor.execute(sql))
 
     def _connect(self, address: str) -> None:
@@ -299,7 +298,6 @@ class PostgresDatabase(Database):
         )
 
     def _table_names(self) -> set[str]:
-        """Return the names of all tables."""
         rows = self.rows("SELECT tablename FROM pg_tables WHERE schemaname = current_schema()")
         return {name for (name,) in rows}
 
@@ -363,13 +361,13 @@ class PostgresDatabase(Database):
 
 
 def _passed_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
-    """Return the errors of a statement of a step after which the next statement runs."""
+    """Return the errors to ignore when a migration statement fails, such as "already exists"."""
     return (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
 
 
 @lru_cache(1024)
 def _translated(sql: str) -> str:
-    """Return a statement of SQLite as PostgreSQL needs it."""
+    """Translate a statement from SQLite's dialect to PostgreSQL's."""
     if sql.startswith(("CREATE", "ALTER")):
         if match := _TRIGGER.fullmatch(sql):
             condition = f" WHEN ({match[2]})" if match[2] else ""

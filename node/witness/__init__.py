@@ -1,1 +1,1 @@
-"""Cosigns other agencies' logs, and pins their cards."""
+"""Cosigns other agencies' logs, and records their current cards in the own log."""
