@@ -38,12 +38,12 @@ def look_for_lost_contents(stores: Stores, own: OwnLog, contents: RecordContents
     if missing or lost.own:
         jsonlog.event("contents.missing", level=logging.WARNING, entries=len(missing), own=lost.own)
     contents.ask_for_bodies(missing)
-    _note_lost_words(stores, state, rows if lost.own else [])
+    _note_lost_requests(stores, state, rows if lost.own else [])
     if rows and not lost.entries:
         lost_keys.forget_rows(stores.database, rows)
 
 
-def _note_lost_words(stores: Stores, state: ChainState, key_rows: Sequence[int]) -> None:
+def _note_lost_requests(stores: Stores, state: ChainState, key_rows: Sequence[int]) -> None:
     """Record a loss if hourly entries or journal rows cannot be decrypted: they contain families' requests.
 
     ``key_rows`` are the lost rows of data keys that hourly entries need.

@@ -54,7 +54,7 @@ LOOK_S = 1.0
 another node answers or the clock is corrected."""
 PAUSE_MIN_S = 0.01
 """Shortest pause of the loop. A shorter pause could be rounded to nothing, and never end."""
-TOLD_AT = 3
+FAILURES_BEFORE_LOGGING = 3
 """Consecutive failures of a witness before they are logged. One is normal while it fetches new leaves."""
 RETRY_AFTER_MAX_S = 600
 """Longest pause that a witness can demand."""
@@ -374,7 +374,7 @@ class Cosigning:
         else:
             self._backoff.fail(agency, loop_time())
             peer.due = max(self._backoff.due_at(agency), loop_time() + answer.after_s)
-            if self._backoff.failures(agency) == TOLD_AT:
+            if self._backoff.failures(agency) == FAILURES_BEFORE_LOGGING:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
         self.wake()
 

@@ -41,7 +41,7 @@ class EvidencePush:
         self._replicas = replicas
         self._client = client
         self._env = env
-        self._told = set[tuple[str, Origin]]()
+        self._delivered = set[tuple[str, Origin]]()
         self._backoff: Backoff[tuple[str, Origin]] = Backoff(
             env.random, base_s=1.0, pause_max_s=PEER_PAUSE_MAX_S
         )
@@ -49,9 +49,11 @@ class EvidencePush:
     async def send_due(self) -> None:
         """Send evidence to the agencies that have not accepted it yet, except those that are backed off."""
         forks = await self._env.run_in_db_thread(self._replicas.open_forks)
-        untold = ((agency, origin) for origin in forks for agency in self._rosters.others)
+        pairs = ((agency, origin) for origin in forks for agency in self._rosters.others)
         due = [
-            pair for pair in untold if pair not in self._told and self._backoff.due_at(pair) <= loop_time()
+            pair
+            for pair in pairs
+            if pair not in self._delivered and self._backoff.due_at(pair) <= loop_time()
         ]
         await asyncio.gather(*(self._send(agency, origin, forks[origin]) for agency, origin in due))
 
@@ -67,4 +69,4 @@ class EvidencePush:
                 )
             self._backoff.fail((agency, origin), loop_time())
         else:
-            self._told.add((agency, origin))
+            self._delivered.add((agency, origin))

@@ -38,7 +38,7 @@ from pledger.protocol.messages import Procedure, Request, Response
 Result = TypeVar("Result")
 SLOW_S = 600.0
 """Seconds of reading after which the node's log mentions the folder, because its disk may hang."""
-_TELLING = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexplained)/[0-9]+)")
+_CHANGE_MARKERS = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexplained)/[0-9]+)")
 """Files that show whether a folder has changed: every new content changes at least one of them."""
 
 
@@ -69,9 +69,9 @@ class FolderPulls:
     async def _pull_folder_forever(self, folder: Path) -> None:
         """Fetch the logs in a single folder whenever the folder has changed."""
         source, seen = DirectorySource(folder), ""
-        tell = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
+        warn = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
         while True:
-            alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
+            alarm = asyncio.get_running_loop().call_later(SLOW_S, warn)
             try:
                 with contained("peer"):
                     shown = await self._env.run_in_thread(_folder_digest, source)
@@ -202,7 +202,7 @@ class FolderPulls:
 
 def _folder_digest(source: Source) -> str:
     """Return a digest that changes with the folder; an empty text for an empty or missing folder."""
-    names = filter(_TELLING.fullmatch, source.names() or ())
+    names = filter(_CHANGE_MARKERS.fullmatch, source.names() or ())
     data = b""
     for name in names:
         with contextlib.suppress(LedgerError):  # anybody can put an invalid file there

@@ -70,7 +70,9 @@ class ForkPulls:
         fork_point: ForkPoint | None
         try:
             if opening is not None:
-                fork_point = await self._run_in_db_thread(self._replicas.forks.part_by_opening, note, opening)
+                fork_point = await self._run_in_db_thread(
+                    self._replicas.forks.prove_fork_at_opening, note, opening
+                )
             else:
                 fork_point = await self._find_fork_point(ask, origin, note, claim.size, branch)
             is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)

@@ -191,7 +191,7 @@ class Gossip:
         version, roster_hash = after.roster
         is_rival = version <= len(self._rosters) and roster_hash != self._rosters[version - 1].hash
         if is_rival and (before is None or before.roster != after.roster):
-            await self._keep_rival(agency, version)
+            await self._store_rival_roster(agency, version)
         await self._follow_rosters(agency, after)
         await self._follow_rows(agency, [row for row in after.rows if row not in known_rows])
         return True
@@ -230,7 +230,7 @@ class Gossip:
                 jsonlog.fault("roster.failed", error, version=version)
                 return
             except VerificationError:  # the agency's rosters may have diverged earlier
-                await self._keep_rival(agency, version - 1)
+                await self._store_rival_roster(agency, version - 1)
                 raise
 
     async def take_roster(self, version: int, pair: SignedRoster) -> None:
@@ -250,7 +250,7 @@ class Gossip:
             )
         return raw, signatures
 
-    async def _keep_rival(self, agency: str, last: int) -> None:
+    async def _store_rival_roster(self, agency: str, last: int) -> None:
         """Find the roster version at which an agency diverges from this node, and store it as evidence.
 
         The search goes back from version ``last``. Nothing is stored unless the other roster is validly

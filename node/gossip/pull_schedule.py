@@ -134,13 +134,13 @@ class Pulls:
         self._errands: dict[PeerAndLog, bool] = {}
         """The errands that have not started, and whether each is repeated if the agency does not answer."""
         self._running: dict[PeerAndLog, _RunningPull] = {}
-        self._stirred = asyncio.Event()
+        self._wakeup = asyncio.Event()
         self._defect: BaseException | None = None
 
     def claim(self, agency: str, origin: Origin, row: HeadRow) -> None:
         """Schedule a fetch, because an agency shows more of a log than is stored here, or another history."""
         self._claims.setdefault(origin, {})[agency] = row
-        self._stirred.set()
+        self._wakeup.set()
 
     def withdraw(self, agency: str, origin: Origin) -> None:
         """Drop a scheduled fetch, because the agency no longer shows anything new of the log."""
@@ -152,7 +152,7 @@ class Pulls:
         With ``until_answered`` the fetch is repeated, with growing pauses, as long as an answer gets lost.
         """
         self._errands[agency, origin] = until_answered or self._errands.get((agency, origin), False)
-        self._stirred.set()
+        self._wakeup.set()
 
     def is_sent(self, agency: str, origin: Origin) -> bool:
         """Return whether a fetch that `send` scheduled has not started yet.
@@ -167,18 +167,18 @@ class Pulls:
         Call this when the cause of a refusal has changed.
         """
         self._pairs.clear_all()
-        self._stirred.set()
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Start pulls until the task is cancelled. Errors of the schedule itself are raised here."""
         try:
             while self._defect is None:
-                self._stirred.clear()
+                self._wakeup.clear()
                 pause = self._start_due()
                 # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(pause):
-                        await self._stirred.wait()
+                        await self._wakeup.wait()
             raise self._defect
         finally:
             tasks = [running.task for running in self._running.values()]
@@ -271,7 +271,7 @@ class Pulls:
         """Remove a finished pull. Keep the first exception of any pull for `run`."""
         self._running.pop(pair, None)
         self._defect = self._defect or (None if task.cancelled() else task.exception())
-        self._stirred.set()
+        self._wakeup.set()
 
     def _fail(self, pair: PeerAndLog, error: LedgerError, *, until_answered: bool) -> None:
         """Note a failed pull. Only the first failure in a row is written to the log file."""

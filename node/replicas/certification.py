@@ -141,7 +141,7 @@ class Certification:
         valid_lines = self._valid_lines(note, new_lines, state)
         if valid_lines or is_open:  # the stored lines may be enough now, because of a new card
             with self._database.transaction():
-                self._keep(note, valid_lines, branch)
+                self._store_lines(note, valid_lines, branch)
         return bool(valid_lines)
 
     def store_cosignatures(self, note: Note, lines: Iterable[SignatureLine]) -> None:
@@ -150,9 +150,9 @@ class Certification:
         If enough witnesses have cosigned the checkpoint, store it as certified. Call this inside a
         transaction, after the checkpoint's leaves were stored.
         """
-        self._keep(note, lines, MAIN)
+        self._store_lines(note, lines, MAIN)
 
-    def _keep(self, note: Note, lines: Iterable[SignatureLine], branch: str) -> None:
+    def _store_lines(self, note: Note, lines: Iterable[SignatureLine], branch: str) -> None:
         """Store valid cosignature lines on a checkpoint.
 
         If they suffice, store the checkpoint as certified.

@@ -166,7 +166,7 @@ class Replica:
         """
         self.state = state
         self.branch = branch
-        self.is_before = before
+        self.is_in_earlier_era = before
         self._database = database
         self._store = store
 
@@ -257,7 +257,7 @@ class Replica:
         """
         ids = split(plain_leaves.entry_ids)
         is_known = len(set(ids)) < len(ids) or not new.isdisjoint(ids)
-        is_known = is_known or (self.origin.era > 1 and any(map(self.is_before, ids)))
+        is_known = is_known or (self.origin.era > 1 and any(map(self.is_in_earlier_era, ids)))
         if is_known or self._store.has_any(str(self.origin), ids, self.branch):
             return None
         return extend_plain(state, plain_leaves)
@@ -315,7 +315,7 @@ class Replica:
     def _has_entry(self, entry_id: bytes) -> bool:
         """Return whether an entry is already in this branch, or in the log from before its last repair."""
         return (
-            self.is_before(entry_id)
+            self.is_in_earlier_era(entry_id)
             or self._store.find_entry(str(self.origin), entry_id, self.branch) is not None
         )
 
@@ -398,7 +398,7 @@ class ReplicaIndex:
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
 
-    def is_within_reach(self, origin: Origin) -> bool:
+    def is_within_era_limits(self, origin: Origin) -> bool:
         """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`."""
         eras = self._eras.get(origin.agency, [])
         newest = eras[-1].era if eras else 1
@@ -409,12 +409,14 @@ class ReplicaIndex:
         """Return a `Replica` that continues a stored branch of a log; it is empty for a new log."""
         state = self._logs.state(origin, name)
 
-        def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
+        def is_in_earlier_era(
+            entry_id: bytes,
+        ) -> bool:  # a list for each of n eras would have n² items in all
             """Return whether an entry is in the log from before its last repair."""
             below = islice(self._logs.history(origin, name), 1, None)
             return self._logs.find_entry(below, entry_id) is not None
 
-        return Replica(self._database, self._store, state, branch=name, before=is_before)
+        return Replica(self._database, self._store, state, branch=name, before=is_in_earlier_era)
 
     def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Replica:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
@@ -425,7 +427,9 @@ class ReplicaIndex:
         name = name_of(first)
         if start == 0:
             replica = self.begin(origin, first)
-            return Replica(self._database, self._store, replica.state, branch=name, before=replica.is_before)
+            return Replica(
+                self._database, self._store, replica.state, branch=name, before=replica.is_in_earlier_era
+            )
         state = self._logs.state(origin, parent, start)
         below = list(self._logs.history(origin, parent))[1:]
         before = self._logs.seen([BranchPrefix(origin, parent, start), *below])
@@ -458,7 +462,7 @@ class ReplicaIndex:
         replica = self.begin(origin, opening)
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
         if excluded >= ERAS_MAX:
-            opened, _ = extend(replica.state, [opening], replica.is_before)
+            opened, _ = extend(replica.state, [opening], replica.is_in_earlier_era)
             if is_era_cut_off(origin, opened.authority.roster, rosters):
                 raise VerificationError(
                     "{origin}: this era is invalid, because a roster version ends the log before it", origin

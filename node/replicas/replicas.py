@@ -127,7 +127,7 @@ class Replicas:
                 self._stores.database,
                 self._stores.leaves,
                 self._own.sequencer.state,
-                before=self._own.sequencer.is_before,
+                before=self._own.sequencer.is_in_earlier_era,
             )
             self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
@@ -140,7 +140,7 @@ class Replicas:
         is_own = origin.agency == self._config.agency
         if origin.agency not in self._rosters[-1].agencies or (is_own and origin.era <= self._own.origin.era):
             return False
-        return self.index.of(origin) is None and self.index.is_within_reach(origin)
+        return self.index.of(origin) is None and self.index.is_within_era_limits(origin)
 
     def begin_replica(self, origin: Origin, opening: bytes) -> Replica:
         """Return the copy of a repaired log, given its first leaf ``opening``; see `ReplicaIndex.begin`."""

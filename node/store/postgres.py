@@ -279,7 +279,7 @@ class PostgresDatabase(Database):
         for name, value in _SETTINGS.items():
             self._run(f"SET {name} = '{value}'")
         for name, value in _KEEPALIVES.items():
-            self._run_or_pass(f"SET {name} = '{value}'", _UNKNOWN_SETTING)
+            self._run_ignoring(f"SET {name} = '{value}'", _UNKNOWN_SETTING)
 
     def _check_session(self) -> None:
         """Raise `StoreError` if a connection pool switches sessions between transactions, losing settings."""
@@ -311,25 +311,25 @@ class PostgresDatabase(Database):
             if names - {"writer"}:
                 raise self._foreign_error()
             for statement in _OWN_TABLES:
-                self._run_or_pass(statement, _MADE)
+                self._run_ignoring(statement, _MADE)
         self.migrate(schemas)
 
     def migrate(self, schemas: Sequence[Schema]) -> None:
         """Create the tables of a new database: each schema outside a transaction, then its version."""
         for schema in self.outdated(schemas):
             for statement in self._pending_statements(schema):
-                self._run_or_pass(_translated(statement), _passed_errors(statement))
+                self._run_ignoring(_translated(statement), _ignored_errors(statement))
             with self.transaction():
                 self._put_version(schema)
 
     def _apply(self, statement: str) -> None:
         """Run a statement of a step inside a transaction, which goes on if the statement has run before."""
         self._run("SAVEPOINT step")
-        self._run_or_pass(_translated(statement), _passed_errors(statement))
+        self._run_ignoring(_translated(statement), _ignored_errors(statement))
         if self._connection.info.transaction_status == TransactionStatus.INERROR:
             self._run("ROLLBACK TO SAVEPOINT step")
 
-    def _run_or_pass(self, sql: str, known: tuple[type[psycopg.Error], ...]) -> None:
+    def _run_ignoring(self, sql: str, known: tuple[type[psycopg.Error], ...]) -> None:
         """Run a statement outside a transaction, and ignore the errors in ``known``."""
         try:
             self._cursor.execute(sql)
@@ -360,7 +360,7 @@ class PostgresDatabase(Database):
         raise kind("{path}: {problem}; {advice}", self.path, problem, advice) from error
 
 
-def _passed_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
+def _ignored_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
     """Return the errors to ignore when a migration statement fails, such as "already exists"."""
     return (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
 

@@ -55,7 +55,7 @@ def undone() -> Iterator[None]:
         raise StoreError("log.db: the disk is full")
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Sequencer, "_seal", fail)
+        patch.setattr(Sequencer, "_sign_checkpoint", fail)
         yield
 
 

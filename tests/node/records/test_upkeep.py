@@ -292,7 +292,7 @@ def test_no_loop_of_the_service_is_unknown(tmp_path: Path) -> None:
             for loop in service._loops():
                 names.add(loop.cr_frame.f_locals.get("failure_event", loop.__qualname__))
                 loop.close()
-    assert names == {*OTHER_LOOPS, "Service._keep_up_forever"}
+    assert names == {*OTHER_LOOPS, "Service._run_upkeep_forever"}
 
 
 def test_the_service_gives_the_thread_back_between_turns_and_stops_without_tidying_up(tmp_path: Path) -> None:

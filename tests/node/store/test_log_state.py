@@ -114,10 +114,10 @@ def test_no_agency_has_others_take_eras_without_end(database: SqliteDatabase) ->
         database, LogStore(database), stored(database, log, ERAS_MAX - 2), log.origin.ledger
     )
     copies.load(log.agency)
-    assert copies.is_within_reach(replace(log.origin, era=ERAS_MAX))
+    assert copies.is_within_era_limits(replace(log.origin, era=ERAS_MAX))
     [last] = list(line_of(log, ERAS_MAX - 1))[-1:]
     copies.register(copies.begin(last.origin, last.leaves[0]))
-    assert not copies.is_within_reach(replace(log.origin, era=ERAS_MAX + 1))
+    assert not copies.is_within_era_limits(replace(log.origin, era=ERAS_MAX + 1))
 
 
 def _depth() -> int:
