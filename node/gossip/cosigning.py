@@ -95,8 +95,6 @@ class RetryAnswer:
 
 @dataclass(slots=True)
 class _WitnessState:
-    """The state of a witness, according to its answers."""
-
     old: int | None = None
     """The size that the witness cosigned last; None if unknown."""
     done: int = -1
@@ -138,7 +136,6 @@ def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSize
 
 
 def _signature_lines(body: bytes) -> list[SignatureLine]:
-    """Return the signature lines in an answer, and ignore all other lines."""
     lines = []
     for text in body.decode(errors="replace").split("\n")[:LINES_MAX]:
         with contextlib.suppress(Malformed):
@@ -336,14 +333,15 @@ class Cosigning:
             pending = await self._env.run_in_db_thread(self._collector.choose, at, now_s)
             self._failure.note(self._collector.own_delay)
             for agency in self._collector.unpinned:
-                self._note_delay(agency, RetryAnswer(0, "this agency's card has not been received yet"))
+                self._note_delay(
+                    agency, RetryAnswer(0, "no answer from this agency has included its card yet")
+                )
         except LedgerError as error:
             self._failure.note(error)
             return None
         return pending
 
     def _due_witnesses(self, pending: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
-        """Return the witnesses to ask now, in the order of the roster."""
         peers = [(name, self._peers.setdefault(name, _WitnessState())) for name in self._collector.witnesses]
         return [(name, peer) for name, peer in peers if peer.is_due(pending) and peer.due <= at]
 

@@ -35,7 +35,7 @@ def test_each_rule_of_the_table_is_in_the_document_once() -> None:
 
 
 def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:
-    [names] = re.findall(r"^\| 409 \| (.+) \| refused because of what stands already \|$", TEXT, re.MULTILINE)
+    [names] = re.findall(r"^\| 409 \| (.+) \| it conflicts with existing data \|$", TEXT, re.MULTILINE)
     assert set(re.findall(r"`([^`]+)`", names)) == {rule.name for rule in RULES.values() if rule.is_conflict}
 
 

@@ -83,7 +83,7 @@ def test_an_unknown_key_names_the_nearest(key: str, near: str) -> None:
 
 def test_a_key_like_no_other_is_answered_with_all_that_are_known() -> None:
     said = refused(toml(zzzzzz="1"))
-    assert "zzzzzz: unknown key; known are ledger, agency, url, listen" in said
+    assert "zzzzzz: unknown key; the valid keys are ledger, agency, url, listen" in said
 
 
 def test_all_errors_are_told_at_once() -> None:

@@ -98,7 +98,7 @@ def test_leaves_come_back_in_order_after_a_restart(store: OpenStore) -> None:
 def test_an_append_that_does_not_continue_is_refused_unchanged(store: OpenStore, start: int) -> None:
     """A repeated or missing index is a conflict."""
     append(store, make_leaves(0, 10))
-    with pytest.raises(Conflict, match="holds 10 leaves"):
+    with pytest.raises(Conflict, match="which has 10 entries"):
         append(store, make_leaves(start, start + 2, "late"))
     with pytest.raises(Conflict):
         append(store, [make_leaf(10), make_leaf(12)])
