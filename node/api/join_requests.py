@@ -53,7 +53,6 @@ class JoinRequests:
         return request if request is not None and today <= request.last_day else None
 
     def _drop_expired(self, today: int) -> None:
-        """Drop the expired requests, once a day."""
         if today == self._swept_day:
             return
         self._swept_day = today

@@ -38,8 +38,6 @@ from pledger.protocol.submission import Submission, open_submission
 
 @dataclass(slots=True, kw_only=True)
 class _Commit:
-    """The state of a commit while its entries are judged."""
-
     admission: Admission
     authority: Authority
     """Who may write after the entries that were accepted so far."""
@@ -239,6 +237,5 @@ def _submission_of(candidate: Candidate) -> Submission:
 
 
 def _schema_of(authority: Authority) -> RecordSchema:
-    """Return the record schema of the roster version that is in force in the log."""
     assert authority.roster is not None, "a roster is adopted before any other leaf is accepted"
     return authority.roster.record_schema

@@ -67,7 +67,6 @@ class FolderPulls:
                 await asyncio.sleep(self._config.pull_interval_s)
 
     async def _pull_folder_forever(self, folder: Path) -> None:
-        """Fetch the logs in a single folder whenever the folder has changed."""
         source, seen = DirectorySource(folder), ""
         warn = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
         while True:

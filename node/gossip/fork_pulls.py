@@ -123,8 +123,6 @@ class ForkPulls:
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
 
     async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
-        """Return the first leaf of the history that another node shows; raise `VerificationError` if there is
-        none."""
         opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
         if opening is None:
             raise VerificationError(

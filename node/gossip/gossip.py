@@ -220,7 +220,6 @@ class Gossip:
                 self._shown.forget_all()  # now this log can be pulled from the agencies that have it
 
     async def _follow_rosters(self, agency: str, head_list: HeadList) -> None:
-        """Fetch the roster versions that an agency has and this node lacks."""
         newest = self._rosters[-1].version
         for version in range(newest + 1, min(head_list.roster[0], newest + ROSTERS_AT_ONCE) + 1):
             pair = await self._fetch_roster(agency, version)
@@ -274,7 +273,6 @@ class Gossip:
         return True
 
     async def _ask_owners_forever(self) -> None:
-        """Ask every agency for its own log, in random order, again and again."""
         while True:
             names = list(self._rosters.others)
             self._env.random.shuffle(names)

@@ -59,9 +59,6 @@ class HeadServer:
         return Response(status=200, body=body, content_type=MSGPACK, headers=headers)
 
     async def _wait_for(self, changed: asyncio.Event, asker: str, wait_s: int) -> None:
-        """Hold a long poll until ``changed`` is set or ``wait_s`` seconds pass; count it as open for
-        ``asker``.
-        """
         self._polling[asker] = self._polling.get(asker, 0) + 1
         try:
             with contextlib.suppress(TimeoutError):

@@ -42,7 +42,6 @@ class Heads:
         )
 
     def _head_rows(self) -> Iterator[HeadRow]:
-        """Yield size, root, certified size and fork state of each stored log, with few queries."""
         certified, cosigned, marks = (
             self._stores.leaves.certified_sizes(),
             self._cosigned(),

@@ -95,7 +95,6 @@ class PeerClient:
             self.backoff.clear(agency)
 
     def _signed(self, agency: str, request: Request) -> Request:
-        """Return a request with this node's signature for an agency."""
         return authenticated(
             request,
             ledger_id=self._rosters.ledger_id,

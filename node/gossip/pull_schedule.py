@@ -244,7 +244,6 @@ class Pulls:
         return at
 
     async def _pull(self, pair: PeerAndLog, *, until_answered: bool) -> None:
-        """Fetch a log from an agency, and note success or failure."""
         agency, origin = pair
         claim = self._claims.get(origin, {}).get(agency)
         bundles = 1 if self._pairs.failures(pair) else PULL_BUNDLES_MAX

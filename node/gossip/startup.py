@@ -147,6 +147,5 @@ class StartupCheck:
             raise
 
     async def _open_log(self) -> None:
-        """Write the log's first entry, if the log is empty and the gate allows it."""
         if await self._env.run_in_db_thread(self._start_log, self._clock.hour()):
             jsonlog.event("log.founded", origin=str(self._own.origin))

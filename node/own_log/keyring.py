@@ -65,7 +65,6 @@ class Keyring:
             self._check_held(use, public_key)
 
     def _check_held(self, use: str, public_key: bytes) -> None:
-        """Raise `Conflict` if the node lacks the secret of this public key."""
         if not self.holds(use, public_key):
             raise Conflict(
                 "the node has not loaded the {use} key {public_key}… that the agency's card lists: restart "

@@ -153,10 +153,6 @@ class Certification:
         self._store_lines(note, lines, MAIN)
 
     def _store_lines(self, note: Note, lines: Iterable[SignatureLine], branch: str) -> None:
-        """Store valid cosignature lines on a checkpoint.
-
-        If they suffice, store the checkpoint as certified.
-        """
         checkpoint = parse_checkpoint(note.text)
         for line in lines:
             self._store.put_cosignature(
@@ -230,7 +226,6 @@ class Certification:
         return self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
 
     def _state(self, origin: str, branch: str) -> ChainState:
-        """Return the current state (size, root, who may write) of a stored log's main or side branch."""
         main = self.states()[origin]
         return main if branch == MAIN else self._logs.state(main.origin, branch)
 

@@ -87,7 +87,6 @@ class PublishedFiles:
             return None
 
     def _read_log(self, path: LogPath) -> bytes | None:
-        """Return a log's checkpoint, tile, key or evidence file; None if it is not published."""
         origin = Origin(self._ledger, path.agency, path.era)
         if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unexplained"):
             return self._evidence_file(origin, path.file)
@@ -146,11 +145,9 @@ class PublishedFiles:
         return self._store.tile(str(origin), tile.level, tile.index, tile.width, branch)
 
     def _vkey(self, origin: Origin, branch: str) -> bytes:
-        """Return the public key of a log, in the form of a C2SP verifier key."""
         card = card_of(parse_leaf(self._store.leaf(str(origin), 0, branch)).entry)
         return f"{format_vkey(verifier_of(str(origin), card.log_key))}\n".encode()
 
 
 def _rank(names: tuple[str, ...], name: str) -> int:
-    """Return the position of a name in ``names``; all other names come after them."""
     return names.index(name) if name in names else len(names)

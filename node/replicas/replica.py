@@ -272,7 +272,6 @@ class Replica:
         """
 
         def is_seen(entry_id: bytes) -> bool:
-            """Return whether an entry was fetched or stored before."""
             return entry_id in new or self._has_entry(entry_id)
 
         state, judged = extend(state, raws, is_seen, check_signatures)
@@ -331,7 +330,6 @@ def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[byt
 def _plain_leaves(
     start: int, raws: Sequence[bytes], plain_leaves: fast_path.PlainLeaves
 ) -> Iterator[StoredLeaf]:
-    """Yield the leaves that passed the fast check as rows for the store, with index, hash and entry id."""
     rows = zip(raws, split(plain_leaves.hashes), split(plain_leaves.entry_ids), strict=True)
     for index, (raw, hash_, entry_id) in enumerate(rows, start):
         yield StoredLeaf(index, raw, hash_, entry_id)

@@ -178,7 +178,6 @@ class StatusPage:
 
 
 def _first_days(today: datetime.date) -> list[datetime.date]:
-    """Return the first day of each of the last `MONTHS` months, this month last."""
     months = range(today.year * 12 + today.month - MONTHS, today.year * 12 + today.month)
     return [datetime.date(month // 12, month % 12 + 1, 1) for month in months]
 

@@ -241,7 +241,6 @@ class PostgresDatabase(Database):
             raise
 
     def _commit(self) -> None:
-        """Commit the transaction; raise `StoreError` if the server rolled it back instead."""
         self._run("COMMIT")
         if self._cursor.statusmessage != "COMMIT":
             raise StoreError(
@@ -254,7 +253,6 @@ class PostgresDatabase(Database):
         self._do(lambda: self._cursor.execute(sql))
 
     def _connect(self, address: str) -> None:
-        """Connect to the server and apply the settings; raise `StoreError` if the server refuses."""
         self.path, self._changes = address, 0
         try:
             self._connection = psycopg.connect(
