@@ -44,20 +44,23 @@ from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
 
 PENDING_MAX_S = 30.0
-"""Longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt."""
+"""Longest time in seconds for which witnesses are asked to cosign the same checkpoint when a newer one
+exists. It is longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt.
+"""
 RETRY_MIN_S, RETRY_MAX_S = 0.4, 40.0
 """First and longest pause before a failed witness is asked again. With jitter that is at most a minute."""
 LOOK_S = 1.0
-"""Seconds between two attempts while this node may not gather. That can change at any moment, with an
-answer of another node or a correction of the clock."""
+"""Seconds between two checks while this node may not gather cosignatures. That can change at any moment, when
+another node answers or the clock is corrected."""
 PAUSE_MIN_S = 0.01
 """Shortest pause of the loop. A shorter pause could be rounded to nothing, and never end."""
-TOLD_AT = 3
-"""Failures in a row before the operator is told. One is normal while a witness fetches new leaves."""
+FAILURES_BEFORE_LOGGING = 3
+"""Consecutive failures of a witness before they are logged. One is normal while it fetches new leaves."""
 RETRY_AFTER_MAX_S = 600
 """Longest pause that a witness can demand."""
 TURNS_MAX = 3
-"""Requests in a row to a witness that names a different size. The second request normally succeeds."""
+"""Most consecutive requests to a witness that keeps reporting a different old size. The second request
+normally succeeds."""
 DELAY_CHARS_MAX = 200
 """Most characters of a witness's answer that the status shows."""
 LINES_MAX = 8
@@ -68,7 +71,7 @@ _SECONDS = re.compile(r"[0-9]{1,9}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PendingCheckpoint:
-    """The checkpoint for which cosignatures are gathered, since a time of the event loop."""
+    """The checkpoint for which cosignatures are being gathered, and the event loop time when that began."""
 
     note: bytes
     checkpoint: Checkpoint
@@ -77,7 +80,7 @@ class PendingCheckpoint:
 
 @dataclass(frozen=True, slots=True)
 class OtherSizeAnswer:
-    """The answer of a witness that has cosigned a different size before than this node assumed."""
+    """A witness's answer that the size it cosigned last differs from the size that this node assumed."""
 
     size: int
 
@@ -92,8 +95,6 @@ class RetryAnswer:
 
 @dataclass(slots=True)
 class _WitnessState:
-    """The state of a witness, according to its answers."""
-
     old: int | None = None
     """The size that the witness cosigned last; None if unknown."""
     done: int = -1
@@ -135,7 +136,6 @@ def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSize
 
 
 def _signature_lines(body: bytes) -> list[SignatureLine]:
-    """Return the signature lines in an answer, and ignore all other lines."""
     lines = []
     for text in body.decode(errors="replace").split("\n")[:LINES_MAX]:
         with contextlib.suppress(Malformed):
@@ -167,7 +167,6 @@ class CosignatureCollector:
 
     @property
     def _origin(self) -> str:
-        """The name of the own log."""
         return str(self._own.origin)
 
     def choose(self, at: float, now_s: int) -> PendingCheckpoint | None:
@@ -335,7 +334,7 @@ class Cosigning:
             self._failure.note(self._collector.own_delay)
             for agency in self._collector.unpinned:
                 self._note_delay(
-                    agency, RetryAnswer(0, "no answer has brought its card yet, so it is not pinned")
+                    agency, RetryAnswer(0, "no answer from this agency has included its card yet")
                 )
         except LedgerError as error:
             self._failure.note(error)
@@ -343,7 +342,6 @@ class Cosigning:
         return pending
 
     def _due_witnesses(self, pending: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
-        """Return the witnesses to ask now, in the order of the roster."""
         peers = [(name, self._peers.setdefault(name, _WitnessState())) for name in self._collector.witnesses]
         return [(name, peer) for name, peer in peers if peer.is_due(pending) and peer.due <= at]
 
@@ -374,12 +372,11 @@ class Cosigning:
         else:
             self._backoff.fail(agency, loop_time())
             peer.due = max(self._backoff.due_at(agency), loop_time() + answer.after_s)
-            if self._backoff.failures(agency) == TOLD_AT:
+            if self._backoff.failures(agency) == FAILURES_BEFORE_LOGGING:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
         self.wake()
 
     def _note_delay(self, agency: str, answer: RetryAnswer | None) -> None:
-        """Store since when a witness does not cosign, and its last answer; None ends the delay."""
         reason = None if answer is None else answer.reason[:DELAY_CHARS_MAX]
         self._witnessing.note_delay(agency, reason, self._collector.witnesses, self._env.now_ms())
 
@@ -405,7 +402,7 @@ class Cosigning:
             if isinstance(answer, list):
                 return await self._add_cosignature(agency, peer, pending, answer)
             peer.old = answer.size
-        return RetryAnswer(0, "it names another size each time")
+        return RetryAnswer(0, "the witness reports a different log size in each answer")
 
     async def _add_cosignature(
         self, agency: str, peer: _WitnessState, pending: PendingCheckpoint, lines: list[SignatureLine]
@@ -419,7 +416,7 @@ class Cosigning:
         if self._collector.certified_size != certified_size:
             await self._head_server.publish()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
-            return RetryAnswer(0, "its answer has no good cosignature of its own")
+            return RetryAnswer(0, "the witness's answer has no valid cosignature")
         self._clock.observe_stamp(agency, stamp_s)
         peer.old = pending.checkpoint.size
         return None

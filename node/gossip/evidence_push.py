@@ -1,4 +1,4 @@
-"""Hands the proof of an open fork to all other nodes.
+"""Pushes the evidence of an unrepaired fork to all other nodes.
 
 Everything else spreads because nodes pull it. But the node that finds a fork is often a second copy of the
 forked log's node, at an address that nobody knows. One piece of evidence is enough to stop the log
@@ -27,31 +27,33 @@ ANSWER_S = 10.0
 
 
 def post_evidence(piece: bytes) -> Procedure[None]:
-    """Hand a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
+    """Send a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
     response = yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=TEXT)
     if response.status != 404:
         check_answer(response)
 
 
 class EvidencePush:
-    """Sends each open fork to each agency, until the agency has answered."""
+    """Sends the evidence of each unrepaired fork to each agency, retrying until the agency has answered."""
 
     def __init__(self, rosters: Rosters, replicas: Replicas, client: PeerClient, env: Environment) -> None:
         self._rosters = rosters
         self._replicas = replicas
         self._client = client
         self._env = env
-        self._told = set[tuple[str, Origin]]()
+        self._delivered = set[tuple[str, Origin]]()
         self._backoff: Backoff[tuple[str, Origin]] = Backoff(
             env.random, base_s=1.0, pause_max_s=PEER_PAUSE_MAX_S
         )
 
     async def send_due(self) -> None:
-        """Send the evidence that an agency has not taken yet, unless the agency has just failed."""
+        """Send evidence to the agencies that have not accepted it yet, except those that are backed off."""
         forks = await self._env.run_in_db_thread(self._replicas.open_forks)
-        untold = ((agency, origin) for origin in forks for agency in self._rosters.others)
+        pairs = ((agency, origin) for origin in forks for agency in self._rosters.others)
         due = [
-            pair for pair in untold if pair not in self._told and self._backoff.due_at(pair) <= loop_time()
+            pair
+            for pair in pairs
+            if pair not in self._delivered and self._backoff.due_at(pair) <= loop_time()
         ]
         await asyncio.gather(*(self._send(agency, origin, forks[origin]) for agency, origin in due))
 
@@ -67,4 +69,4 @@ class EvidencePush:
                 )
             self._backoff.fail((agency, origin), loop_time())
         else:
-            self._told.add((agency, origin))
+            self._delivered.add((agency, origin))

@@ -1,6 +1,6 @@
 """Fetches logs from folders. In ``node.toml``, `[peers]` may name a folder instead of an address.
 
-`pledger export` writes the folder, on a USB stick or on a disk that agencies share. The files are fetched
+`pledger export` writes the folder, on a USB drive or on a disk that agencies share. The files are fetched
 and checked by the same code as the answers of a node. Then this node cosigns the other agencies' logs, and
 stores the cosignatures for its own log. So logs are certified even if their nodes have no connection.
 """
@@ -38,7 +38,7 @@ from pledger.protocol.messages import Procedure, Request, Response
 Result = TypeVar("Result")
 SLOW_S = 600.0
 """Seconds of reading after which the node's log mentions the folder, because its disk may hang."""
-_TELLING = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexplained)/[0-9]+)")
+_CHANGE_MARKERS = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexplained)/[0-9]+)")
 """Files that show whether a folder has changed: every new content changes at least one of them."""
 
 
@@ -67,11 +67,10 @@ class FolderPulls:
                 await asyncio.sleep(self._config.pull_interval_s)
 
     async def _pull_folder_forever(self, folder: Path) -> None:
-        """Fetch the logs in a single folder whenever the folder has changed."""
         source, seen = DirectorySource(folder), ""
-        tell = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
+        warn = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
         while True:
-            alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
+            alarm = asyncio.get_running_loop().call_later(SLOW_S, warn)
             try:
                 with contained("peer"):
                     shown = await self._env.run_in_thread(_folder_digest, source)
@@ -110,7 +109,6 @@ class FolderPulls:
         return new
 
     def _add_rosters(self, pairs: list[SignedRoster]) -> None:
-        """Store the roster versions that this node does not have yet."""
         for pair in pairs[len(self._rosters) :]:
             self._replicas.add_roster(pair)
 
@@ -203,7 +201,7 @@ class FolderPulls:
 
 def _folder_digest(source: Source) -> str:
     """Return a digest that changes with the folder; an empty text for an empty or missing folder."""
-    names = filter(_TELLING.fullmatch, source.names() or ())
+    names = filter(_CHANGE_MARKERS.fullmatch, source.names() or ())
     data = b""
     for name in names:
         with contextlib.suppress(LedgerError):  # anybody can put an invalid file there
@@ -223,7 +221,6 @@ def _rosters_in(source: Source, ledger_id: bytes) -> list[SignedRoster]:
 
 
 def _checkpoint(source: Source, origin: Origin) -> bytes | None:
-    """Return the checkpoint of a log in a folder; None if the folder does not have the log."""
     return read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
 
 
@@ -234,7 +231,6 @@ def _eras_in(source: Source, ledger: str, agencies: Iterable[str]) -> list[tuple
 
 
 def _log_fault(origin: str, detail: str) -> None:
-    """Write an event about a problem in a folder."""
     jsonlog.event("folder.fault", level=logging.WARNING, origin=origin, detail=detail)
 
 

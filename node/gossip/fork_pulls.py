@@ -1,6 +1,6 @@
 """Fetches the forks of a log from another node, or from the files of a dossier, in the same steps.
 
-If no stored branch contains a checkpoint, this module first finds where the histories part, which takes a
+If no stored branch contains a checkpoint, this module first finds where they diverge, which takes a
 tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unexplained
 notes are fetched too, if the node shows any. Everything is checked before it is stored. If a piece of
 evidence is false, the error counts against the node that sent the piece.
@@ -37,7 +37,7 @@ from pledger.protocol.procedures import (
 )
 
 PARTS_MAX = 1024
-"""Most pulls of a branch in a row. The limit for a branch's bytes ends them long before."""
+"""Most consecutive pulls of one branch. Normally the limit on a branch's bytes is reached much earlier."""
 
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 """Function that runs a client procedure against the other node, or against the files."""
@@ -70,7 +70,9 @@ class ForkPulls:
         fork_point: ForkPoint | None
         try:
             if opening is not None:
-                fork_point = await self._run_in_db_thread(self._replicas.forks.part_by_opening, note, opening)
+                fork_point = await self._run_in_db_thread(
+                    self._replicas.forks.prove_fork_at_opening, note, opening
+                )
             else:
                 fork_point = await self._find_fork_point(ask, origin, note, claim.size, branch)
             is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)
@@ -96,7 +98,9 @@ class ForkPulls:
         for raw in await ask(lambda: fetch_pieces(origin, "unexplained")):
             if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
                 raise VerificationError(
-                    "an unexplained note of {origin} is not signed by its log key", origin
+                    "the other node reported a conflicting checkpoint of {origin} that is not signed by "
+                    "that log's key",
+                    origin,
                 )
             count += await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
@@ -109,7 +113,7 @@ class ForkPulls:
     async def _find_fork_point(
         self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
     ) -> ForkPoint | None:
-        """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
+        """Return where a fetched history diverges from the stored branches, fetching tiles as needed."""
         tiles = FetchedTiles(size)
         while True:
             try:
@@ -119,12 +123,12 @@ class ForkPulls:
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
 
     async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
-        """Return the first leaf of the history that another node shows; raise `VerificationError` if there is
-        none."""
         opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
         if opening is None:
             raise VerificationError(
-                "a checkpoint of {origin} is shown, and no opening that names its key", origin
+                "the other node has a checkpoint of {origin}, but not the log's first entry, which is "
+                "needed to verify the signature",
+                origin,
             )
         return opening
 
@@ -154,14 +158,14 @@ class ForkPulls:
         return True
 
     async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
-        """Continue this node's copy of the main branch with leaves from a branch of another node.
+        """Extend this node's main branch with leaves from a side branch of another node.
 
-        The main branch of that node is another history, so the node has this main branch as a further branch.
+        That node saw the other history first, so it stores this node's main branch as a side branch.
         """
         copy = self._replicas.replica_of(origin)
         if copy is None:  # only this node itself continues its own log
             return False
-        with suppress(Refused):  # the leaf breaks a rule: it may stand on a branch, not in a copy
+        with suppress(Refused):  # the leaf breaks a rule: only a side branch may have it
             return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
         return False
 

@@ -81,7 +81,7 @@ class PeerClient:
     async def ask_time(self, agency: str) -> None:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
         head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
-        assert head_list is not None, "only who names a digest hears that nothing is new"
+        assert head_list is not None, "a request without a digest is never answered with 304"
         self._clock.observe_time(agency, head_list.now_s)
 
     def fail(self, agency: str, error: LedgerError) -> None:
@@ -95,7 +95,6 @@ class PeerClient:
             self.backoff.clear(agency)
 
     def _signed(self, agency: str, request: Request) -> Request:
-        """Return a request with this node's signature for an agency."""
         return authenticated(
             request,
             ledger_id=self._rosters.ledger_id,

@@ -56,8 +56,8 @@ def check_history(checkpoint: Checkpoint, root: bytes) -> None:
     root."""
     if root != checkpoint.root:
         raise VerificationError(
-            "{origin}: two histories are signed by its log key: the checkpoint of size {size} has "
-            "root {root}, the leaves held give {other_root}",
+            "{origin}: the log's key has signed two histories: the checkpoint of size {size} has root hash "
+            "{root}, but the stored entries have {other_root}",
             checkpoint.origin,
             checkpoint.size,
             checkpoint.root.hex(),
@@ -141,7 +141,7 @@ class Certification:
         valid_lines = self._valid_lines(note, new_lines, state)
         if valid_lines or is_open:  # the stored lines may be enough now, because of a new card
             with self._database.transaction():
-                self._keep(note, valid_lines, branch)
+                self._store_lines(note, valid_lines, branch)
         return bool(valid_lines)
 
     def store_cosignatures(self, note: Note, lines: Iterable[SignatureLine]) -> None:
@@ -150,13 +150,9 @@ class Certification:
         If enough witnesses have cosigned the checkpoint, store it as certified. Call this inside a
         transaction, after the checkpoint's leaves were stored.
         """
-        self._keep(note, lines, MAIN)
+        self._store_lines(note, lines, MAIN)
 
-    def _keep(self, note: Note, lines: Iterable[SignatureLine], branch: str) -> None:
-        """Store valid cosignature lines on a checkpoint.
-
-        If they suffice, store the checkpoint as certified.
-        """
+    def _store_lines(self, note: Note, lines: Iterable[SignatureLine], branch: str) -> None:
         checkpoint = parse_checkpoint(note.text)
         for line in lines:
             self._store.put_cosignature(
@@ -227,11 +223,9 @@ class Certification:
         return missing if missing or self._store.certified_size(origin) < size else None
 
     def _branch_of(self, checkpoint: Checkpoint) -> str | None:
-        """Return the branch that contains a checkpoint, or None."""
         return self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
 
     def _state(self, origin: str, branch: str) -> ChainState:
-        """Return the current state (size, root, who may write) of a stored log's main or side branch."""
         main = self.states()[origin]
         return main if branch == MAIN else self._logs.state(main.origin, branch)
 

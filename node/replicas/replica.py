@@ -1,13 +1,13 @@
 """Copies the logs of other agencies: fetches new leaves, checks them by the auditor's rules, and stores them.
 
-A copy is made in these steps: fetch the checkpoint, read the new leaves from the static tree, judge each
-leaf, compare the root, and store leaves and checkpoint in a single transaction. The checks do not depend on
-the sender, and nothing false is stored. If a node shows another history than the stored leaves, its answer is
-refused with an error that says so.
+A copy is made in these steps: fetch the checkpoint, download the new leaves, check each leaf, compare the
+root, and store leaves and checkpoint in a single transaction. The checks do not depend on the sender, and
+nothing invalid is stored. If a node serves a history that differs from the stored leaves, its answer is
+refused with an error.
 
 `ReplicaIndex` has a copy of each era of each other agency, and of the earlier eras of this node's own log.
-The first leaf of a later era names the state that the era keeps. Leaves of the era can be judged only after
-this state.
+The first leaf of a later era names the part of the old log that the era continues. That part must be stored
+before the era's leaves can be checked.
 """
 
 from __future__ import annotations
@@ -43,8 +43,7 @@ PULL_BUNDLES_MAX = 16
 """Most bundles that are fetched at a time: 4,096 entries, typically 2 MB in memory. A log that is further
 ahead is fetched in parts."""
 PULL_BYTES_MAX = 8 * 1024 * 1024
-"""Number of fetched bytes after which no further bundle is fetched, because the fetched leaves are not judged
-yet."""
+"""Downloaded bytes after which a pull fetches no further bundle. This limits unverified data in memory."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -140,7 +139,11 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
     key = log_key(opened)
     if key is None:
-        raise Refused(judged.violations) if judged.violations else VerificationError("no opening at index 0")
+        raise (
+            Refused(judged.violations)
+            if judged.violations
+            else VerificationError("the log's first entry is not an opening")
+        )
     return key
 
 
@@ -163,7 +166,7 @@ class Replica:
         """
         self.state = state
         self.branch = branch
-        self.is_before = before
+        self.is_in_earlier_era = before
         self._database = database
         self._store = store
 
@@ -199,7 +202,7 @@ class Replica:
         state, leaves = self._extend(pulled, check_signatures)
         key = log_key(state)
         if key is None:
-            raise MissingData("{origin} has no opening yet", self.origin)
+            raise MissingData("the first entry of {origin} has not been received yet", self.origin)
         checkpoint, note = open_checkpoint(pulled.note, key)
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
@@ -208,7 +211,11 @@ class Replica:
         return len(leaves)
 
     def _check_versions(self, pulled: PulledLeaves) -> None:
-        """Raise `LaterLeaf` for a leaf of a later version, unless the log's key shows it to be forged."""
+        """Raise `LaterLeaf` if a leaf has a newer format than this version can read.
+
+        If the log's key is known, the leaves are first checked against the signed checkpoint, so that a
+        forged leaf raises `VerificationError` instead.
+        """
         later = next(filter(later_version, pulled.leaves), None)
         if later is None:
             return
@@ -225,8 +232,7 @@ class Replica:
     ) -> tuple[ChainState, list[StoredLeaf]]:
         """Judge the leaves bundle by bundle; return the new state and the leaves to store.
 
-        If all leaves of a bundle are plain, the result of the fast path is used. Otherwise each leaf is
-        judged.
+        A bundle that the fast path has accepted as a whole is not judged again leaf by leaf.
         """
         state, leaves = self.state, list[StoredLeaf]()
         new: set[bytes] = set()
@@ -251,7 +257,7 @@ class Replica:
         """
         ids = split(plain_leaves.entry_ids)
         is_known = len(set(ids)) < len(ids) or not new.isdisjoint(ids)
-        is_known = is_known or (self.origin.era > 1 and any(map(self.is_before, ids)))
+        is_known = is_known or (self.origin.era > 1 and any(map(self.is_in_earlier_era, ids)))
         if is_known or self._store.has_any(str(self.origin), ids, self.branch):
             return None
         return extend_plain(state, plain_leaves)
@@ -261,12 +267,11 @@ class Replica:
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
-        Raise `Refused` for rules that a leaf of the main branch breaks, and `MissingData` if something is
-        missing.
+        Raise `Refused` if a leaf of the main branch breaks a rule, and `MissingData` if a verdict needs data
+        that is not stored.
         """
 
         def is_seen(entry_id: bytes) -> bool:
-            """Return whether an entry was fetched or stored before."""
             return entry_id in new or self._has_entry(entry_id)
 
         state, judged = extend(state, raws, is_seen, check_signatures)
@@ -297,8 +302,7 @@ class Replica:
                 self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root, branch=self.branch)
 
     def _check_root(self, state: ChainState, checkpoint: Checkpoint, consistency: tuple[bytes, ...]) -> None:
-        """Raise `VerificationError` unless the leaves up to ``state`` and the checkpoint are of the same
-        history."""
+        """Raise `VerificationError` unless the checkpoint is consistent with the leaves up to ``state``."""
         size, root = state.size, state.tree.root()
         if checkpoint.size > size:
             check_consistency(size, checkpoint.size, consistency, root, checkpoint.root)
@@ -310,7 +314,7 @@ class Replica:
     def _has_entry(self, entry_id: bytes) -> bool:
         """Return whether an entry is already in this branch, or in the log from before its last repair."""
         return (
-            self.is_before(entry_id)
+            self.is_in_earlier_era(entry_id)
             or self._store.find_entry(str(self.origin), entry_id, self.branch) is not None
         )
 
@@ -326,7 +330,6 @@ def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[byt
 def _plain_leaves(
     start: int, raws: Sequence[bytes], plain_leaves: fast_path.PlainLeaves
 ) -> Iterator[StoredLeaf]:
-    """Yield the leaves that passed the fast check as rows for the store, with index, hash and entry id."""
     rows = zip(raws, split(plain_leaves.hashes), split(plain_leaves.entry_ids), strict=True)
     for index, (raw, hash_, entry_id) in enumerate(rows, start):
         yield StoredLeaf(index, raw, hash_, entry_id)
@@ -336,8 +339,8 @@ ERAS_AHEAD_MAX = 8
 """Largest difference between an era that another node names and the newest stored era. An honest agency opens
 eras one by one."""
 ERAS_MAX = 50
-"""Most copied eras of an agency, without eras that a roster version excludes. An honest agency opens an era
-only in an emergency. Each era makes every question about the log slower."""
+"""Most eras of one agency that are copied, not counting eras that a roster version has cut off. An honest
+agency opens an era only in an emergency, and each era slows down every lookup in the log."""
 
 
 class ReplicaIndex:
@@ -393,8 +396,8 @@ class ReplicaIndex:
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
 
-    def is_within_reach(self, origin: Origin) -> bool:
-        """Return whether the limits on an agency's number of log repairs allow fetching this new era."""
+    def is_within_era_limits(self, origin: Origin) -> bool:
+        """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`."""
         eras = self._eras.get(origin.agency, [])
         newest = eras[-1].era if eras else 1
         is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
@@ -404,12 +407,14 @@ class ReplicaIndex:
         """Return a `Replica` that continues a stored branch of a log; it is empty for a new log."""
         state = self._logs.state(origin, name)
 
-        def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
+        def is_in_earlier_era(
+            entry_id: bytes,
+        ) -> bool:  # a list for each of n eras would have n² items in all
             """Return whether an entry is in the log from before its last repair."""
             below = islice(self._logs.history(origin, name), 1, None)
             return self._logs.find_entry(below, entry_id) is not None
 
-        return Replica(self._database, self._store, state, branch=name, before=is_before)
+        return Replica(self._database, self._store, state, branch=name, before=is_in_earlier_era)
 
     def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Replica:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
@@ -420,7 +425,9 @@ class ReplicaIndex:
         name = name_of(first)
         if start == 0:
             replica = self.begin(origin, first)
-            return Replica(self._database, self._store, replica.state, branch=name, before=replica.is_before)
+            return Replica(
+                self._database, self._store, replica.state, branch=name, before=replica.is_in_earlier_era
+            )
         state = self._logs.state(origin, parent, start)
         below = list(self._logs.history(origin, parent))[1:]
         before = self._logs.seen([BranchPrefix(origin, parent, start), *below])
@@ -437,7 +444,9 @@ class ReplicaIndex:
         check_version(opening)
         reconcile = reconcile_of(parse_leaf(opening).entry)
         if reconcile is None:
-            raise Malformed("the first entry of {origin} does not say what it keeps", origin)
+            raise Malformed(
+                "the first entry of {origin} does not state which part of the old log is kept", origin
+            )
         state = self._logs.open_era(origin, reconcile.kept)
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
         return Replica(self._database, self._store, state, before=before)
@@ -445,15 +454,17 @@ class ReplicaIndex:
     def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Replica:
         """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
-        If the agency already has `ERAS_MAX` excluded eras, raise `VerificationError` for another excluded
-        era.
+        Raise `VerificationError` if a roster version has cut off this era, and the agency already has
+        `ERAS_MAX` such eras.
         """
         replica = self.begin(origin, opening)
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
         if excluded >= ERAS_MAX:
-            opened, _ = extend(replica.state, [opening], replica.is_before)
+            opened, _ = extend(replica.state, [opening], replica.is_in_earlier_era)
             if is_era_cut_off(origin, opened.authority.roster, rosters):
-                raise VerificationError("{origin}: a roster version ends the log before this era", origin)
+                raise VerificationError(
+                    "{origin}: this era is invalid, because a roster version ends the log before it", origin
+                )
         return replica
 
     def register(self, replica: Replica) -> None:

@@ -28,7 +28,7 @@ from node.store.log_stores import LogStores
 
 
 class Replicas:
-    """Stores the logs received from other agencies, and passes news about the own log to `OwnLog`."""
+    """Stores the logs received from other agencies, and tells `OwnLog` what peers report about it."""
 
     def __init__(self, config: Config, rosters: Rosters, stores: LogStores, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
@@ -99,7 +99,7 @@ class Replicas:
         return [self._own.origin, *(replica.origin for replica in self.index.all())]
 
     def open_forks(self) -> dict[Origin, bytes]:
-        """Return a piece of evidence for each agency's newest era that has forked."""
+        """Return one piece of evidence for each unrepaired fork, by log."""
         evidence = self.forks.evidence
         states = ((origin, self.state_of(origin.agency)) for origin in map(parse_origin, evidence.origins()))
         newest = sorted((origin for origin, state in states if state and state.origin == origin), key=str)
@@ -127,7 +127,7 @@ class Replicas:
                 self._stores.database,
                 self._stores.leaves,
                 self._own.sequencer.state,
-                before=self._own.sequencer.is_before,
+                before=self._own.sequencer.is_in_earlier_era,
             )
             self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
@@ -140,7 +140,7 @@ class Replicas:
         is_own = origin.agency == self._config.agency
         if origin.agency not in self._rosters[-1].agencies or (is_own and origin.era <= self._own.origin.era):
             return False
-        return self.index.of(origin) is None and self.index.is_within_reach(origin)
+        return self.index.of(origin) is None and self.index.is_within_era_limits(origin)
 
     def begin_replica(self, origin: Origin, opening: bytes) -> Replica:
         """Return the copy of a repaired log, given its first leaf ``opening``; see `ReplicaIndex.begin`."""
@@ -162,7 +162,9 @@ class Replicas:
             replica.use_rosters(self._rosters)
         if origin.agency == self._config.agency and pulled.leaves:
             lease.store_stop_reason(
-                self._stores.database, self._own.gate.stopped or "it was fetched back from others", origin.era
+                self._stores.database,
+                self._own.gate.stopped or "the log was recovered from other agencies",
+                origin.era,
             )
         new = replica.append_leaves(pulled, check_signatures)
         if replica is self._own_replica:
@@ -180,13 +182,16 @@ class Replicas:
         return new
 
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
-        """Store the cosignatures on checkpoints of a stored log; return the transitions still missing.
+        """Store the cosignatures on checkpoints of a stored log.
 
-        The result is that of `Certification.missing_transitions`: a list of roster versions, or None.
+        Return the roster versions that still lack a certified checkpoint, as
+        `Certification.missing_transitions` does, or None if the log is fully certified.
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):
-                raise VerificationError("a checkpoint of another log was shown as one of {origin}", origin)
+                raise VerificationError(
+                    "expected a checkpoint of {origin}, but received a checkpoint of another log", origin
+                )
             try:
                 self.certification.add_cosigned(note)
             except VerificationError:  # the checkpoint belongs to a history that is not stored
@@ -272,7 +277,7 @@ class Replicas:
         elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_cut_off(
             origin, self._rosters
         ):
-            reason = f"{origin}, a later era of this log, exists: this database was restored or rebuilt"
+            reason = f"a later era of this log exists ({origin}): this database was restored or rebuilt"
             self._own.gate.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:

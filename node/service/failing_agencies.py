@@ -39,7 +39,10 @@ class QuorumState:
 
 
 def quorum_state(node: Node, hour: int) -> QuorumState:
-    """Return how the other agencies stand. ``hour`` is the hour of this node's clock, since 1970."""
+    """Return which other agencies are failing, and how many more may fail before the quorum is lost.
+
+    ``hour`` is the hour of this node's clock, since 1970.
+    """
     forked = {origin.agency for origin in node.replicas.open_forks()}
     found = (_failure_of(node, agency, hour, is_forked=agency in forked) for agency in node.rosters.others)
     failing, roster = tuple(filter(None, found)), node.rosters[-1]
@@ -50,12 +53,12 @@ def quorum_state(node: Node, hour: int) -> QuorumState:
 def _failure_of(node: Node, agency: str, hour: int, *, is_forked: bool) -> FailingAgency | None:
     if is_forked:
         return FailingAgency(
-            agency, "fork", Sentence("the log of {agency} has forked, and is not repaired", agency)
+            agency, "fork", Sentence("the log of {agency} has forked, and has not been repaired yet", agency)
         )
     if outage := node.peers.outages.get(agency):
         if outage.is_certificate:
             return FailingAgency(
-                agency, "certificate", Sentence("the certificate of {agency} is not valid", agency)
+                agency, "certificate", Sentence("the TLS certificate of {agency} is not valid", agency)
             )
         state = node.replicas.state_of(agency)
         since = outage.since_ms // HOUR_MS

@@ -83,12 +83,12 @@ _INSERT = re.compile(r"(INSERT INTO .* VALUES )(\([?, ]+\))((?: ON CONFLICT .*DO
 same key."""
 _MARK = re.compile(r"\?(\d*)")
 _ADVICE = {
-    "23": "the store's own rules forbid this; nothing was changed",
-    "25": "it cannot be written here: give the address of the server that takes writes; nothing was changed",
-    "40": "the server could not do it now: try again; nothing was changed",
+    "23": "the change violates a database constraint; nothing was changed",
+    "25": "this server is read-only: use the address of the primary server; nothing was changed",
+    "40": "the server rolled the transaction back: try again; nothing was changed",
     "42": "give the user of this address a database of its own; nothing was changed",
     "53": "the server has no room left: free some space on its disk and try again; nothing was changed",
-    "P0": "the store's own rules forbid this; nothing was changed",
+    "P0": "the change violates a database constraint; nothing was changed",
 }
 """Advice for the operator, by the class of the SQLSTATE."""
 
@@ -124,7 +124,7 @@ class PostgresDatabase(Database):
             database._run("SET default_transaction_read_only = on")
             database._run("SET idle_in_transaction_session_timeout = 0")  # a reader blocks no other process
             if "store_version" not in database._table_names():
-                raise StoreError("{path}: no node has written here yet", address)
+                raise StoreError("{path}: the database is empty: no node has written to it yet", address)
             database.check_versions(schemas)
         except BaseException:
             database.close()
@@ -241,17 +241,18 @@ class PostgresDatabase(Database):
             raise
 
     def _commit(self) -> None:
-        """Commit the transaction; raise `StoreError` if the server rolled it back instead."""
         self._run("COMMIT")
         if self._cursor.statusmessage != "COMMIT":
-            raise StoreError("{path}: an earlier statement was refused; nothing was changed", self.path)
+            raise StoreError(
+                "{path}: the transaction was rolled back because one of its statements failed; nothing was "
+                "changed",
+                self.path,
+            )
 
     def _run(self, sql: str) -> None:
-        """Run a statement that has no values and returns no rows."""
         self._do(lambda: self._cursor.execute(sql))
 
     def _connect(self, address: str) -> None:
-        """Connect to the server and apply the settings; raise `StoreError` if the server refuses."""
         self.path, self._changes = address, 0
         try:
             self._connection = psycopg.connect(
@@ -267,8 +268,8 @@ class PostgresDatabase(Database):
             )
         except psycopg.OperationalError as error:
             raise StoreError(
-                "{path}: {problem}; check the address, that the server runs, and that the database was made "
-                "(`createdb`); a password goes into ~/.pgpass",
+                "{path}: {problem}; check that the address is right, the server is running, and the "
+                "database exists (`createdb`); put any password in ~/.pgpass",
                 address,
                 str(error).strip().partition("\n")[0],
             ) from error
@@ -276,7 +277,7 @@ class PostgresDatabase(Database):
         for name, value in _SETTINGS.items():
             self._run(f"SET {name} = '{value}'")
         for name, value in _KEEPALIVES.items():
-            self._run_or_pass(f"SET {name} = '{value}'", _UNKNOWN_SETTING)
+            self._run_ignoring(f"SET {name} = '{value}'", _UNKNOWN_SETTING)
 
     def _check_session(self) -> None:
         """Raise `StoreError` if a connection pool switches sessions between transactions, losing settings."""
@@ -289,13 +290,12 @@ class PostgresDatabase(Database):
             if other.rows(sql) != [(own,)] and self.rows(sql) == [(own,)]:
                 return
         raise StoreError(
-            "{path}: a pool in front of this server switches connections between two transactions: set "
-            "pool_mode = session there (PgBouncer), or give the address of the server itself",
+            "{path}: a connection pool in front of this server switches connections between transactions: "
+            "set pool_mode = session in the pool (PgBouncer), or use the server's own address",
             self.path,
         )
 
     def _table_names(self) -> set[str]:
-        """Return the names of all tables."""
         rows = self.rows("SELECT tablename FROM pg_tables WHERE schemaname = current_schema()")
         return {name for (name,) in rows}
 
@@ -309,25 +309,25 @@ class PostgresDatabase(Database):
             if names - {"writer"}:
                 raise self._foreign_error()
             for statement in _OWN_TABLES:
-                self._run_or_pass(statement, _MADE)
+                self._run_ignoring(statement, _MADE)
         self.migrate(schemas)
 
     def migrate(self, schemas: Sequence[Schema]) -> None:
         """Create the tables of a new database: each schema outside a transaction, then its version."""
         for schema in self.outdated(schemas):
             for statement in self._pending_statements(schema):
-                self._run_or_pass(_translated(statement), _passed_errors(statement))
+                self._run_ignoring(_translated(statement), _ignored_errors(statement))
             with self.transaction():
                 self._put_version(schema)
 
     def _apply(self, statement: str) -> None:
         """Run a statement of a step inside a transaction, which goes on if the statement has run before."""
         self._run("SAVEPOINT step")
-        self._run_or_pass(_translated(statement), _passed_errors(statement))
+        self._run_ignoring(_translated(statement), _ignored_errors(statement))
         if self._connection.info.transaction_status == TransactionStatus.INERROR:
             self._run("ROLLBACK TO SAVEPOINT step")
 
-    def _run_or_pass(self, sql: str, known: tuple[type[psycopg.Error], ...]) -> None:
+    def _run_ignoring(self, sql: str, known: tuple[type[psycopg.Error], ...]) -> None:
         """Run a statement outside a transaction, and ignore the errors in ``known``."""
         try:
             self._cursor.execute(sql)
@@ -352,20 +352,20 @@ class PostgresDatabase(Database):
             raise error
         advice = _ADVICE.get((error.sqlstate or "")[:2], "check the server; nothing was changed")
         if self.is_lost:
-            advice = "the connection ended: what was under way may be written or not; send it again"
+            advice = "the connection was lost: the last change may or may not have been saved; send it again"
         problem = str(error).partition("\n")[0]
         kind = Damaged if isinstance(error, errors.DataCorrupted | errors.IndexCorrupted) else StoreError
         raise kind("{path}: {problem}; {advice}", self.path, problem, advice) from error
 
 
-def _passed_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
-    """Return the errors of a statement of a step after which the next statement runs."""
+def _ignored_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
+    """Return the errors to ignore when a migration statement fails, such as "already exists"."""
     return (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
 
 
 @lru_cache(1024)
 def _translated(sql: str) -> str:
-    """Return a statement of SQLite as PostgreSQL needs it."""
+    """Translate a statement from SQLite's dialect to PostgreSQL's."""
     if sql.startswith(("CREATE", "ALTER")):
         if match := _TRIGGER.fullmatch(sql):
             condition = f" WHEN ({match[2]})" if match[2] else ""
