@@ -108,7 +108,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
     if preview.reading.refused:
         raise Usage("--set {refusal}", refusal_text(preview.reading.refused, preview.reading.answers))
     if preview.is_unchanged_download:
-        nothing = say("There is nothing to add: nothing was signed.")
+        nothing = say("There is nothing new to add, so nothing was signed.")
         value = {"file": str(options.file), "records": 0, "is_unchanged_download": True}
         output.show(value, *map(translated, preview.remarks), nothing)
         return
@@ -372,7 +372,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
     answer = answer_of(recording)
     if problems:
         answer = replace(answer, errors=(*answer.errors, RowsLeftOut(problems)))
-    nothing = [] if plan.drafts else [say("There is nothing to add: nothing was signed.")]
+    nothing = [] if plan.drafts else [say("There is nothing new to add, so nothing was signed.")]
     answer = replace(answer, parts=(*([] if was_shown else parts), *nothing, *answer.parts))
     if preview.enrolment:
         count = 0 if recording.is_refused else len(preview.enrolment.chosen)

@@ -248,7 +248,7 @@ function newDigits(slip) {
   };
   return [
     heading(t("Write these 16 digits on your slip")),
-    el("div", {class: "secret screen"}, el("strong", {}, t("Tell these 16 digits to nobody")), digits),
+    el("div", {class: "secret screen"}, el("strong", {}, t("Never tell anyone these 16 digits")), digits),
     paragraphs(
       t(
         "This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."

@@ -32,7 +32,7 @@ function shareStep(slip, said) {
   const named = (list, words) => words.map((word) => [word, titleOf(list, word)]);
   const steps = [
     () => [t("Who may see records?"), t("Recipient"), "radio", recipients.map((id) => [id, agencyTitle(id)])],
-    () => [t("What for?"), t("Purpose"), "radio", named("purpose", Object.keys(purposes))],
+    () => [t("For what purpose?"), t("Purpose"), "radio", named("purpose", Object.keys(purposes))],
     () => [t("Which records?"), t("Kinds of record"), "checkbox", named("kind", purposes[said[1]])],
     () => [t("For how long?"), t("Until"), "radio", [30, 90, 365].map((days) => [days, t("{days} days", {days})])]
   ];

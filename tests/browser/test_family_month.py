@@ -102,14 +102,14 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     window = sit(clerk, mother.language)
     office = window.browser
     window.unlock()
-    said = say("The family says: {right} is right, not {value}.", right="4", value="5")
+    said = say("The family says that the mark should be {right}, not {value}.", right="4", value="5")
 
     def is_told() -> bool:
         window.open("classes")
         return said in office.text
 
     office.wait(is_told, said)
-    for button in (say("Show"), say("It is right: {value}", value="5"), say("Sign")):
+    for button in (say("Show"), say("Reply that {value} is correct", value="5"), say("Sign")):
         window.click(button)
     assert said not in office.text or say("Recorded.") in office.text
 

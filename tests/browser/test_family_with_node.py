@@ -149,7 +149,7 @@ def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str)
     open_first(browser, address)
     begin(browser, "Share", "Who may see records?")
     for choice, heading in (
-        ("district", "What for?"),
+        ("district", "For what purpose?"),
         ("admission", "Which records?"),
         ("Final mark or exam result", "For how long?"),
         ("90 days", "Share this?"),

@@ -97,7 +97,7 @@ def test_a_double_click_on_open_sends_nothing(window: OfficeWindow) -> None:
     keep = "const form = document.querySelector('main form'); form.action += '?keep'; form.submit()"
     window.go(lambda: browser.run(keep))
     browser.type("name", "the clerk goes on")
-    assert "nothing was done" in browser.text
+    assert "Nothing was done, because" in browser.text
 
 
 def test_a_visitor_sees_what_a_check_found_and_the_next_one_does_not(clerk: Clerk, sit: Sit) -> None:
@@ -133,7 +133,7 @@ def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow)
     browser.wait_heading("Passphrase")
     assert NAME not in browser.text
     window.unlock()
-    assert "nothing was done" in browser.text
+    assert "Nothing was done, because" in browser.text
     assert browser.one("[name=field-title]").get_attribute("value") == "VSOSH"
     driver.switch_to.window(second)
     browser.open(f"{inside}/settings")

@@ -77,18 +77,18 @@ def test_the_errands_of_a_week(clerk: Clerk, sit: Sit, language: Language, with_
     # Yesterday's list belongs to another term
     press(say("Signed"))
     press("clerk-third.csv")
-    window.unfold(say("Something is wrong in the whole list"))
+    window.unfold(say("The same mistake is in every record of the list"))
     window.fill("field-term", spoken(language, "q2"))
-    press(say("Correct it", count=2, plural="Correct all {count}"))
+    press(say("Correct the record", count=2, plural="Correct all {count} records"))
     press(say("Sign"))
     assert spoken(language, "q2") in browser.text
 
     # A list that must not be there
     press(say("Signed"))
     press("clerk-wrong.csv")
-    again = say("Take it back", count=1, plural="Take all {count} back")
+    again = say("Withdraw the list")
     press(again)
-    assert say("The list is taken back.") in press(again)
+    assert say("The list has been withdrawn.") in press(again)
 
     # One mark is wrong
     window.find("сказ")
@@ -115,7 +115,7 @@ def test_the_errands_of_a_week(clerk: Clerk, sit: Sit, language: Language, with_
     assert window.sheets() == 1
     window.find("сказ")
     press(say("Class {name}", "7а"))
-    press(say("Report cards of all"))
+    press(say("Report cards for the class"))
     assert window.sheets() == 4
 
     # A lost slip ends before there is a new one

@@ -50,11 +50,13 @@ def test_no_banner_is_printed_on_a_report_card(clerk: Clerk, nodes: Nodes, sit: 
         window = sit(clerk, "en")
         window.unlock()
         window.click("7а")
-        assert "1 list waits for the server" in window.press("Report cards of all")
+        assert "1 list is waiting to be sent" in window.press("Report cards for the class")
         paper = printed(window.browser)
     assert paper.text.count("REPORT CARD FOR") == len(paper.sheets) == 2 and not paper.has_amber
     assert [
-        text for text in ("for the server", "Settings", "only one key", "2 sheets") if text in paper.text
+        text
+        for text in ("waiting to be sent", "Settings", "Only one member", "2 sheets")
+        if text in paper.text
     ] == []
 
 
@@ -68,6 +70,6 @@ def test_a_download_that_takes_a_while_ends_its_progress_page(clerk: Clerk, sit:
     browser.unfold()
     with at_work(clerk):
         browser.click("button", "Enrolments (CSV)")
-        browser.wait_heading("Making the file")
+        browser.wait_heading("Creating the file")
     browser.wait_heading("The file is ready")
     assert "Сказкина Алёна" in browser.saved("*.csv").read_text("utf-8")

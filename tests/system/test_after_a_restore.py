@@ -188,7 +188,8 @@ def test_an_undone_erasure_and_a_barred_parent_do_not_come_back(any_district: Di
     [mark] = [record for record in seen["records"] if record["kind"] == "subject_result"]
     assert (mark["is_hidden"], mark["destroyed_on"]) == (1, "")
     with unlocked_office(district.clerk.home) as office:
-        assert "Сказкина Алёна, 7а: an erasure is suspended" in office.get("classes")
+        assert "the erasure of these children's records is on hold" in office.get("classes")
+        assert "Сказкина Алёна, 7а" in office.page.links
     assert district.marks_in_a_week() == {"held"}
 
 
@@ -418,7 +419,7 @@ def test_two_staff_confirm_the_list_of_slips_if_a_computer_is_lost(district: Dis
 
     def confirm_list(clerk: Clerk) -> str:
         with unlocked_office(clerk.home) as office:
-            assert "Families can only say no" in office.get("classes")
+            assert "families can restrict access to records" in office.get("classes")
             listed = office.press("Show the slips")
             return listed + office.press("Confirm")
 

@@ -124,4 +124,4 @@ def test_a_class_goes_out_and_comes_back(
         names = [row["name"] for row in rows_of(office.saved)]
         assert len(names) == len(rows) and "'=1+1" in names
         office.get("import")
-        assert "There is nothing to add" in office.press("Next", {"file": ("10A.csv", office.saved)})
+        assert "There is nothing new to add" in office.press("Next", {"file": ("10A.csv", office.saved)})

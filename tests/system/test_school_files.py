@@ -82,7 +82,7 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         assert "21 rows: 20 taken" in read(office, "leavers.csv", LEAVERS)
         text = office.press("Add it to the draft of the new school year")
         assert "The list lacks these pupils, who leave in the draft: Okafor George" in text
-        assert "Pupils in the draft: 30. This can be signed from 20 Jul 2027 on." in text
+        assert "Pupils in the draft: 30. You can sign this step on or after 20 Jul 2027." in text
 
         monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 9, 2)))
         office.get("classes")

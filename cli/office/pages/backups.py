@@ -61,10 +61,14 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
     if NAMES_ONLY.read(session.store):
         return GoTo(
             "classes",
-            Message(say("You were given only the names of some pupils. Their records were not fetched.")),
+            Message(
+                say(
+                    "For some children you were given only their names, so their records were not downloaded."
+                )
+            ),
         )
     return GoTo(
-        "classes", Message(say("This computer now has all of the school's records that you may read."))
+        "classes", Message(say("This computer now has all the records that you are allowed to read."))
     )
 
 
@@ -79,7 +83,7 @@ def put_back(office: Office, request: PageRequest) -> Answer:
         """Return the key of the open office. A visitor must not change a workspace that has appeared
         since."""
         if signer is None:
-            raise Undone("this computer has a key already: open the office first")
+            raise Undone("this computer already has a key: enter your passphrase first")
         return signer
 
     def do(shown: Work) -> Answer:
@@ -102,9 +106,9 @@ def put_back(office: Office, request: PageRequest) -> Answer:
         return _page(office, lines=result.lines())
 
     if signer is None:
-        return GoTo(f"check/{office.visitors.begin(say('Putting the backup back'), do).number}")
+        return GoTo(f"check/{office.visitors.begin(say('Restoring the backup'), do).number}")
     office.worker.cancel_background()
-    return GoTo(f"apart/{office.apart.begin(say('Putting the backup back'), do).number}")
+    return GoTo(f"apart/{office.apart.begin(say('Restoring the backup'), do).number}")
 
 
 def _describe(error: LedgerError) -> ErrorMessage:

@@ -71,17 +71,21 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         return _new_pupil_form(office, request)
     if notice is None:
         return _new_pupil_form(
-            office, request, fault=say("Choose the notice that the family was shown, and the day.")
+            office,
+            request,
+            fault=say("Choose the privacy notice that the family was shown, and enter the date."),
         )
     typed = {name: clean(request.text(name)) for name in _CHILD_FIELDS}
     if not (typed["class"] and typed["date"] and typed["entry_type"]):
         return _new_pupil_form(
-            office, request, fault=say("Give the class, the first day, and how the child came.")
+            office,
+            request,
+            fault=say("Enter the class and the first day, and choose where the child comes from."),
         )
     level = typed["class_level"] or level_of_class(office.view().register.pupils.values(), typed["class"])
     if fault := class_fault(typed["class"], level):
         return _new_pupil_form(office, request, fault=translated(fault))
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     cells = {name: text for name, text in typed.items() if text} | {"class_level": level}
     row = Row(file="", number=0, cells=cells, cell="1")
     enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
@@ -93,7 +97,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         back=path_of(child.pupil),
         form="add",
         typed={name: request.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
-        done=say("Now make the family's slip."),
+        done=say("The child is enrolled. Now make the family's slip."),
     )
     if not child.is_chosen:
         return refuse(shown, child.text or say("{name} is enrolled already.", child.pupil.name))
@@ -170,7 +174,7 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     other = pupil_at(view, request.text("other"))
     if other is None:
         return pupil_page("twice.html", pupil, title=title, classes=other_pupils(view, pupil))
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     draft = draft_same_child(session, pupil, other)
     rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
     return propose_draft(office, session, shown_of(pupil, title), draft, rows=rows)
@@ -182,18 +186,18 @@ def change_stays(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     view = office.view()
     earlier, wrong = pupil_at(view, request.text("earlier")), pupil_at(view, request.text("separate"))
     if earlier is not None:
-        session = yield say("Was here before")
+        session = yield say("Attended before")
         join_stays(session, earlier, pupil)
         return GoTo(path_of(pupil), Message(say("Saved.")))
     if wrong is not None:
-        session = yield say("Was here before")
+        session = yield say("Attended before")
         separate_stay(session, wrong)
         return GoTo(path_of(pupil), Message(say("Saved.")))
     joinable = joinable_stays(view.register.pupils, pupil)
     return pupil_page(
         "stays.html",
         pupil,
-        title=say("Was here before"),
+        title=say("Attended before"),
         joined=earlier_stays(view.register.pupils, pupil),
         joinable=sorted(joinable, key=lambda stay: (not is_called(stay.name, pupil.name), stay.name)),
     )
@@ -205,11 +209,11 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     name, to_class = clean(request.text("name")), request.text("to")
     if not name:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
-        title = say("Another class, name or number")
+        title = say("Change class, name or number")
         return pupil_page("name.html", pupil, title=title, classes=classes)
     if to_class not in ("", pupil.class_name) and not office.offers("move", pupil):
         return NOT_OFFERED
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     current = session.register.pupils[pupil.local_id]
     needs_slip = name != current.name and bool(current.slip) and office.offers("act_for_family", pupil)
     number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else current.second_number
@@ -218,8 +222,8 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if (changed := replace(current.with_second_number(number), name=name)) != current:
         session.store_names(changed)
     if to_class not in ("", pupil.class_name):
-        advice = say("The family's slip has the old name. Make a new slip on the child's page.")
-        shown = shown_of(pupil, say("To another class"))._replace(done=advice if needs_slip else "")
+        advice = say("The family's slip still shows the old name. Make a new slip on the child's page.")
+        shown = shown_of(pupil, say("Move to another class"))._replace(done=advice if needs_slip else "")
         level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
         return _propose_move(
             office, session, shown, pupil, Step(to_class, day=request.text("date"), typed_level=level)
@@ -227,7 +231,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if needs_slip:
         return GoTo(f"{path_of(pupil)}/slip/renamed")
     return GoTo(
-        path_of(pupil), Message(say("The name is changed.") if name != current.name else say("Saved."))
+        path_of(pupil), Message(say("The name has been changed.") if name != current.name else say("Saved."))
     )
 
 
@@ -236,17 +240,25 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
     if step.fault:
         return refuse(shown, translated(step.fault))
     if not step.day:
-        return refuse(shown, say("Give the first day in the new class."))
+        return refuse(shown, say("Enter the first day in the new class."))
     move = move_pupils(
         session, [session.register.pupils[pupil.local_id]], step.class_name, step.day, step.level
     )
     plan = plan_move(session, move)
     if plan.problems:
         if step.day > office.today.isoformat():
-            early = say("That day has not come yet. Prepare the move under «The new school year».")
+            early = say(
+                "That date is in the future. To prepare a move in advance, use «The new school year»."
+            )
             return refuse(shown, early)
         if all(problem.code == "record.identity" for problem in plan.problems):
-            return refuse(shown, say("They joined their present class on that day. Choose a later day."))
+            return refuse(
+                shown,
+                say(
+                    "A move or an enrolment is already recorded for this child on that date. Choose a later "
+                    "date."
+                ),
+            )
         return refuse(shown, *map(refusal_text, plan.problems))
     new_class = class_text(move.classes[pupil.pseudonym], step.level)
     rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]

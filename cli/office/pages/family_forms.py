@@ -45,11 +45,11 @@ routes = Routes()
 YEARS = 5
 """Number of school years in the list from which a family can have records erased."""
 _TITLES = {
-    "restrict": Sentence("Show or record less"),
+    "restrict": Sentence("Restrict sharing or recording"),
     "erase": Sentence("Have records erased"),
     "allow": Sentence("Show records to another agency"),
     "dispute": Sentence("A record is wrong"),
-    "withdraw": Sentence("Take back an earlier wish"),
+    "withdraw": Sentence("Withdraw an earlier request"),
 }
 """Wish to the title of its form."""
 _UNTOLD = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
@@ -74,7 +74,7 @@ def choose_wish(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
 def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     back = f"{path_of(pupil)}/paper"
-    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=back)
+    printing = PrintJob(title=say("Blank request form"), sheets=[blank_form(pupil)], back=back)
     return GoTo(f"print/{office.keep(printing)}")
 
 
@@ -82,7 +82,7 @@ def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answ
 def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
     view = office.view()
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     found = family_of(session, pupil)
     known = FamilyRequests(acts=found["acts"], slips=found["slips"])
     return pupil_page(
@@ -134,7 +134,7 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
     about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
-    rows = [(title, "", about) if about else (say("The family wants"), "", translated(sentences[0]))]
+    rows = [(title, "", about) if about else (say("The family's request"), "", translated(sentences[0]))]
     if slip:
         rows.append((say("Signed by"), "", translated(describe_signer(slip))))
     return propose_wish(office, shown_of(pupil, title), write, rows)
@@ -161,8 +161,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
     Add a note if a colleague still has to confirm the request."""
     text = say(
-        "It is not in force yet. A colleague has to confirm it by {until}: on the first page, number "
-        "{number}.",
+        "The request is not in force yet. A colleague must confirm it by {until}, by entering the number "
+        "{number} on their home page.",
         day(made.until) if made.until else "",
         made.number,
     )
@@ -229,7 +229,7 @@ def _arguments(
             found = [act["record"] for act in acts if in_address(act["record"]) == request.text("act")]
             reason = {}
     if not found:
-        raise Usage("say which record is meant")
+        raise Usage("choose the record that the request is about")
     return {"record": found[0], **reason}
 
 
@@ -242,6 +242,6 @@ def end_slip(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     own = path_of(pupil)
     if slip is None or reason not in ENDED:
         return GoTo(f"{own}/paper")
-    session = yield say("Ending a slip")
+    session = yield say("Cancelling the slip")
     enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[reason])
-    return GoTo(own, Message(say("The slip has ended.")))
+    return GoTo(own, Message(say("The slip has been cancelled.")))

@@ -28,24 +28,38 @@ SILENT_MS = 3 * 86_400_000
 
 _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
     "held": (
-        Sentence("The journal has changed many records at once, and signs nothing until you decide"),
-        Sentence("Let the journal correct the ticked"),
+        Sentence(
+            "Many records changed at once in the electronic journal. Nothing is signed until you decide"
+        ),
+        Sentence("Accept the ticked corrections"),
     ),
     "conflict": (
-        Sentence("The journal differs from a person's record"),
-        Sentence("Correct the ticked as in the journal"),
+        Sentence("The electronic journal differs from what a member of staff recorded"),
+        Sentence("Correct the ticked records to match the journal"),
     ),
     "missing": (
-        Sentence("Missing in the journal: deleted there, or only hidden"),
+        Sentence("In the ledger, but deleted or hidden in the electronic journal"),
         Sentence("Withdraw the ticked records"),
     ),
-    "withdrawn": (Sentence("Withdrawn before, and still in the journal"), Sentence("Sign the ticked again")),
-    "doubt": (Sentence("To be checked before signing"), Sentence("The ticked are right: sign them")),
+    "withdrawn": (
+        Sentence("Withdrawn from the ledger, but still in the electronic journal"),
+        Sentence("Sign the ticked records again"),
+    ),
+    "doubt": (Sentence("To be checked before signing"), Sentence("Sign the ticked rows")),
     "pupil": (
-        Sentence("Unknown pupils: add the pupil or change the name, and the next run takes the rows"),
+        Sentence(
+            "Unknown children: enrol the child or correct the name, and the next import from the journal "
+            "will include these rows"
+        ),
         "",
     ),
-    "unclear": (Sentence("Not understood: correct this in the journal, or in the school's lists"), ""),
+    "unclear": (
+        Sentence(
+            "Unrecognised values: correct them in the electronic journal, or add them to the school's "
+            "subjects and marks"
+        ),
+        "",
+    ),
 }
 """For each reason: the heading, and the button by which the ledger follows the journal."""
 

@@ -63,7 +63,7 @@ def decide(office: Office, request: PageRequest) -> Job:
     choice = request.text("do")
     names = request.text("listed").split() if choice == "keep_all" else request.texts("case")
     if not names:
-        raise Usage("tick at least one pupil")
+        raise Usage("tick at least one child")
     if choice == "ask":
         view, wanted = office.view(), set(names)
         cases = _shown(view, (case for case in view.cases if case.name in wanted))

@@ -42,7 +42,7 @@ PAGE = "inbox"
 @routes.get(PAGE)
 def show_inbox(office: Office, request: PageRequest) -> Job:
     """Fetch the proposals that wait, and list them."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     inbox = fetch_inbox(session)
     muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
     return page(
@@ -91,7 +91,7 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
     form = partial(_review_page, office, request, received, kind, typed)
     if request.text("change") or not request.text("seen"):
         return form(is_unseen=not request.text("change"))
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     title = spoken("title", kind)
     try:
         draft = draft_proposal(session, received, kind, typed, title)
@@ -161,15 +161,17 @@ def _sign(
     if result.is_refused or result.waiting:
         return GoTo("signed", result_message(result, ""))
     if answer == "told":
-        return GoTo(PAGE, Message(say("Recorded. The family sees it on its page.")))
+        return GoTo(PAGE, Message(say("Recorded. The family will see the achievement on their page.")))
     if answer == "gone":
         text = say(
-            "It is recorded, but the proposal disappeared while you were signing. The family has probably "
-            "taken it back. Ask them whether the record should stay. If not, open it and take it back."
+            "The achievement is recorded, but the family has probably withdrawn its proposal: it "
+            "disappeared while you were signing. Ask the family whether the record should stay. If not, "
+            "open the record and withdraw it."
         )
     else:
         text = say(
-            "It is recorded, but the proposal could not be answered. Open the inbox later to finish that."
+            "The achievement is recorded, but the reply to the family could not be sent. Open the inbox "
+            "later to send it."
         )
     return GoTo(path_of(pupil), Message(text, "wait"))
 
@@ -177,9 +179,9 @@ def _sign(
 @routes.post(PAGE + "/{inbox}/{place}/recorded", _proposal_in)
 def answer_recorded(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Tell the family that a proposal which was signed earlier is recorded."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     tell_recorded(session, received)
-    return GoTo(PAGE, Message(say("Recorded. The family sees it on its page.")))
+    return GoTo(PAGE, Message(say("Recorded. The family will see the achievement on their page.")))
 
 
 @routes.post(PAGE + "/{inbox}/{place}/decline", _proposal_in)
@@ -188,17 +190,22 @@ def decline_proposal(office: Office, request: PageRequest, received: ReceivedPro
     reason = next((reason for reason in REASONS if reason == request.text("why")), None)
     if reason is None:
         raise Usage("choose a reason, so that the family knows what to do")
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     decline(session, received, reason)
-    return GoTo(PAGE, Message(say("Declined. The family reads the reason on its page.")))
+    return GoTo(PAGE, Message(say("Declined. The family will see the reason on their page.")))
 
 
 @routes.post(PAGE + "/{inbox}/{place}/mute", _proposal_in)
 def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Take no more proposals from the slip that has sent this one."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     set_muted(session, received.sent.pseudonym, received.sent.slip, is_muted=True)
-    return GoTo(PAGE, Message(say("This slip can send no more proposals. Those that waited are declined.")))
+    return GoTo(
+        PAGE,
+        Message(
+            say("No more proposals can be sent with this slip. Its pending proposals have been declined.")
+        ),
+    )
 
 
 @routes.post("unmute/{inbox}")
@@ -208,15 +215,15 @@ def unmute_slip(office: Office, request: PageRequest) -> Job:
     pseudonym = next((pupil for pupil, muted in inbox.muted if muted == slip), None)
     if pseudonym is None:
         return page("too_old.html", status=409)
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     set_muted(session, pseudonym, slip, is_muted=False)
-    return GoTo(PAGE, Message(say("This slip can send proposals again.")))
+    return GoTo(PAGE, Message(say("Proposals can be sent with this slip again.")))
 
 
 @routes.get("settings/proposals")
 def show_desk(office: Office, request: PageRequest) -> Job:
     """Say who receives the school's proposals, and offer to change that."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     fetch_desk(session)
     return page("desk.html", desk=DESK.read(session.store), message=request.message)
 
@@ -226,7 +233,7 @@ def change_desk(office: Office, request: PageRequest) -> Job:
     """Receive the school's proposals on this computer, or switch them off."""
     is_open = request.text("wanted") == "on"
     if is_open and not request.text("has_notice"):
-        raise Usage("give families the new notice first, and tick the box")
-    session = yield say("Asking the server")
+        raise Usage("give families the new privacy notice first, then tick the box")
+    session = yield say("Contacting the server")
     set_desk(session, is_open=is_open)
     return GoTo("settings/proposals", Message(say("Saved.")))

@@ -90,7 +90,7 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
         return question
     if not request.text("check"):
         return _column_page(office, column, {})
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     return _propose_marks(office, session, column)
 
 
@@ -185,7 +185,7 @@ def _corrections(
     corrections, faults = list[tuple[Pupil, Correction]](), dict[bytes, str]()
     for cell, old in cells:
         if not cell.typed:
-            faults[cell.pupil.pseudonym] = say("To take a mark back, press it in the table of the class.")
+            faults[cell.pupil.pseudonym] = say("To withdraw a mark, click it in the table on the class page.")
             continue
         try:
             values = {"value": cell.typed, "scale": column.scale}
@@ -207,12 +207,14 @@ def _propose_list(
 ) -> Page:
     """Return the page that proposes typed records, with the doubts and the pupils who have the record."""
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
-    notes += _by_text((pupil, say("This is recorded already.")) for pupil in listed.known)
+    notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
     records = [*corrections, *(record for _, record in listed.new)]
     if not records:
-        return refuse(shown, *notes or [say("Nothing changes: the record says this already.")])
+        return refuse(
+            shown, *notes or [say("There is nothing to change: the record already has these values.")]
+        )
     if not listed.is_checked:
-        notes.append(say("The server does not answer. It will check the record later."))
+        notes.append(say("The server is not responding. It will check the record once it has been sent."))
     sign = partial(record_typed, records=records, title=shown.title)
     return propose(office, session, shown, records, sign, rows, notes)
 
@@ -254,7 +256,7 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
         form=f"achievement/{request.text('class')}/{kind}",
         typed={**values, "chosen": " ".join(ticked)},
     )
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
     if listed.problems:
         return _achievement_page(office, request, ticked, listed.problems)
@@ -275,7 +277,7 @@ def _achievement_page(
         (pupil, refusal_text(problem)) for pupil, problem in problems if problem.column not in names
     )
     if typed and not ticked:
-        faults.append(say("Tick at least one pupil."))
+        faults.append(say("Tick at least one child."))
     return page(
         "achievement_form.html",
         title=spoken("title", kind),

@@ -70,7 +70,7 @@ def sign(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job:
     current = preview_marksheets(session, shown.files)
     if current.plan.drafts != shown.preview.plan.drafts:
         changed = say(
-            "Something has changed since this page was shown, so nothing was signed. Check it again."
+            "The data has changed since this page was opened, so nothing was signed. Check the marks again."
         )
         return show_returned(office, session, shown.files, Message(changed, "wait"))
     done = record_plan(session, current.plan, offline=False)

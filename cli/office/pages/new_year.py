@@ -196,19 +196,19 @@ def check_step(office: Office, request: PageRequest) -> Job:
     name = request.text("step")
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     draft = _draft_of(office, session)
     titles = {"leave": say("Leavers"), "move": say("Move up"), "enrol": say("New pupils")}
     shown = SigningTexts(title=titles[name], back=PAGE)
     progress = progress_of(session.register, draft, office.today)
     if not draft.is_saved:
-        return refuse(shown, say("Look through the draft and save it first."))
+        return refuse(shown, say("Review the draft and save it first."))
     if not progress[name].due and progress[name].later:
-        return refuse(shown, say("This can be signed from {day} on.", day(progress[name].next_day)))
+        return refuse(shown, say("You can sign this step on or after {day}.", day(progress[name].next_day)))
     if not progress[name].due:
-        return refuse(shown, say("This is recorded already."))
+        return refuse(shown, say("This has already been recorded."))
     if name == "enrol" and (progress["leave"].due or progress["move"].due):
-        return refuse(shown, say("Sign for the leavers and the classes first."))
+        return refuse(shown, say("First sign the steps for the children who leave and who move up."))
     if name == "enrol":
         return _propose_newcomers(office, session, shown, draft, request)
     return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
@@ -254,17 +254,15 @@ def _propose_steps(
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
     """Return a note for each group of pupils whose step may be a mistake."""
     groups = {
-        Sentence("These pupils repeat the year"): [pupil for pupil in pupils if year.is_repeating(pupil)],
-        Sentence("The new class list lacks these pupils"): _unlisted(pupils, year),
-        Sentence("These pupils changed their class after the draft was saved"): [
+        Sentence("These pupils will repeat the year: {names}"): [
+            pupil for pupil in pupils if year.is_repeating(pupil)
+        ],
+        Sentence("These children are not in the new list: {names}"): _unlisted(pupils, year),
+        Sentence("These children were moved after the draft was saved: {names}."): [
             pupil for pupil in pupils if pupil.pseudonym in year.overtaken
         ],
     }
-    return [
-        f"{translated(text)}: {some_of([pupil.name for pupil in group])}"
-        for text, group in groups.items()
-        if group
-    ]
+    return [say(text, some_of([pupil.name for pupil in group])) for text, group in groups.items() if group]
 
 
 def _draft_step(writer: WriterContext, pupil: Pupil, step: Step, day: str) -> Draft:
@@ -283,14 +281,14 @@ def _propose_newcomers(
     """Propose the enrolment of the newcomers whose first day has come."""
     notice = shown_notice(office, request)
     if notice is None:
-        return refuse(shown, say("Choose the notice that the family was shown, and the day."))
+        return refuse(shown, say("Choose the privacy notice that the family was shown, and enter the date."))
     rows = [
         child.row(number, year.first_day, request.text(f"how-{in_address(child.class_name)}"))
         for number, child in enumerate(year.newcomers, start=1)
     ]
     rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
     if not all(row.cells["entry_type"] for row in rows):
-        return refuse(shown, say("Say how the newcomers came."))
+        return refuse(shown, say("Choose where the new children come from."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:

@@ -50,7 +50,7 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
     rows = (
         (f"{pupil.name}, {pupil.class_name}", f"{path_of(pupil)}/paper")
         if pupil
-        else (say("A pupil who is not in your class register"), "")
+        else (say("A child whose name is not on this computer"), "")
         for pupil in pupils
     )
     return sorted(rows, key=lambda row: sort_key(row[0]))
@@ -60,12 +60,14 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
 def show_slips(office: Office, request: PageRequest) -> Job:
     """Fetch and show the school's slips that the node takes to be in force."""
     view = office.view()
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     catch_up(session, "receipts")
     listed = session.ask(partial(ask_slips, session.workspace.settings.unit))
     rows = [(*_pupils(view, [slip.pseudonym])[0], slip_number(slip.slip), slip) for slip in listed.slips]
     rows.sort(key=lambda row: (sort_key(row[0]), row[2]))
-    return page("slip_list.html", title=say("The slips of the school"), rows=rows, listed=office.keep(listed))
+    return page(
+        "slip_list.html", title=say("Slips issued to families"), rows=rows, listed=office.keep(listed)
+    )
 
 
 @routes.post("restore/confirm", kept_as("listed", SlipList))
@@ -75,6 +77,6 @@ def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
         message = Message(say("Now a colleague has to confirm the same list."), "wait")
     else:
-        message = Message(say("The families' slips, shares and links work again."))
+        message = Message(say("The families' slips, links and permissions to view records work again."))
     fetch_losses(session)
     return GoTo("classes", message)

@@ -46,7 +46,7 @@ def set_language(office: Office, request: PageRequest) -> Answer:
 @routes.post("settings/keys")
 def show_keys(office: Office, request: PageRequest) -> Job:
     """Show the keys with rights to the school's records, each with its last day."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     rights = sorted(
         office.fetch_keys(session), key=lambda granted: (granted.unit, granted.role, granted.until)
     )

@@ -71,7 +71,7 @@ def make_key(office: Office, request: PageRequest) -> Answer:
             return _key_page(office, describe_error(error))
         return GoTo("first/key")
 
-    return GoTo(f"check/{office.visitors.begin(say('Making your key'), do).number}")
+    return GoTo(f"check/{office.visitors.begin(say('Creating your key'), do).number}")
 
 
 @routes.get("first/key", needs_node=False)
@@ -94,7 +94,7 @@ def _key_page(office: Office, error: ErrorMessage | None = None) -> Page:
 @routes.post("first/look")
 def check_grant(office: Office, request: PageRequest) -> Job:
     """Ask the node whether the registrar has granted rights to the user's key."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     office.fetch_keys(session)
     if office.has_rights:
         fetch_missing_name(session)
@@ -127,7 +127,7 @@ def connect(office: Office, request: PageRequest) -> Answer:
         office.note_contact(is_there=True)
         return GoTo("classes")
 
-    return GoTo(f"apart/{office.apart.begin(say('Asking the server'), do).number}")
+    return GoTo(f"apart/{office.apart.begin(say('Contacting the server'), do).number}")
 
 
 @routes.get("lost", is_free=True)
@@ -151,7 +151,7 @@ def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessa
 def begin_anew(office: Office, request: PageRequest) -> Answer:
     """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
     if " ".join(request.text("words").casefold().split()) != translated(ASIDE):
-        wrong = ErrorMessage(text=say("Nothing was done: you typed other words."))
+        wrong = ErrorMessage(text=say("Nothing was done, because the words you typed do not match."))
         return show_lost_passphrase(office, request, wrong)
     workspace = open_workspace(office.home)
     office.call_at_end(lambda: put_aside(workspace))
@@ -176,14 +176,14 @@ def _passphrase(request: PageRequest) -> str:
     passphrase, repeated = (next(iter(request.texts(name)), "") for name in ("passphrase", "again"))
     check_new_passphrase(passphrase)
     if passphrase != repeated:
-        raise Malformed("The two passphrases are not the same: type both again.")
+        raise Malformed("The two passphrases do not match. Type both again.")
     return passphrase
 
 
 def _address(typed: str) -> str:
     """Return the node's address. People mostly copy the address from the paper without ``https://``."""
     if not typed:
-        raise Malformed("The server's address is missing. You find it on the registrar's paper.")
+        raise Malformed("Enter the server's address. It is in the details that the registrar gave you.")
     return typed if "://" in typed else f"https://{typed}"
 
 
@@ -191,7 +191,9 @@ def _describe_node_error(error: LedgerError) -> ErrorMessage:
     """Return the error that the page shows if the node could not be checked."""
     if isinstance(error, VerificationError):
         return ErrorMessage(
-            text=say("The server at this address does not show the ledger that you were invited to."),
+            text=say(
+                "The server at this address could not prove that it belongs to the ledger in your invitation."
+            ),
             todo=say("Call the registrar, and ask for the invitation again."),
         )
     return describe_error(error)

@@ -20,7 +20,7 @@ def show_shared(office: Office, request: PageRequest) -> Job:
     number, agency = request.text("digits"), request.text("agency")
     if not (number and agency):
         return _number_form(office, request)
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     try:
         answer = query(session, number, agency)
         if "ended" in answer:
@@ -38,10 +38,10 @@ def show_shared(office: Office, request: PageRequest) -> Job:
 @routes.post("shared/destroyed")
 def confirm_destroyed(office: Office, request: PageRequest) -> Job:
     """Tell a family that has stopped sharing that the notes about its records are destroyed."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     chosen = [asked for asked in QUERIES.read(session.store) if asked.share == request.text("share")]
     report_destroyed(session, chosen)
-    return GoTo("shared", Message(say("The family can now see that your notes are destroyed.")))
+    return GoTo("shared", Message(say("The family can now see that you have destroyed your notes.")))
 
 
 def _number_form(office: Office, request: PageRequest, error: LedgerError | None = None) -> Page:

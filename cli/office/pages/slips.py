@@ -80,7 +80,7 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         for slip in ended:
             enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[said])
         if said == "court":
-            return GoTo(own, Message(say("The slip has ended.")))
+            return GoTo(own, Message(say("The slip has been cancelled.")))
         rights = [(slip["holder"], slip["scope"]) for slip in ended]
         sort = next((name for name, right in SORTS.items() if right in rights), "second")
         stopped = [say("The old slip {number} no longer works.", slip["number"]) for slip in ended]
@@ -90,7 +90,7 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 @routes.get("pupils/{pupil}/slip/renamed", pupil_in, task="act_for_family")
 def offer_after_renaming(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Offer a new slip, because a slip vouches for the name that the pupil had at the time of printing."""
-    return pupil_page("renamed.html", pupil, title=say("The name is changed."))
+    return pupil_page("renamed.html", pupil, title=say("The name has been changed."))
 
 
 def _ask_what_happened(pupil: Pupil, said: str = "", slips: Sequence[Mapping[str, Any]] = ()) -> Page:
@@ -116,13 +116,14 @@ def _make_and_print(
         raise answer.errors[0]
     if not made:
         text = say(
-            "These families have opened a slip already. You can make another slip on the child's page."
+            "These families have already used a slip, so no new slips were made. To make another slip, open "
+            "the child's page."
         )
         return GoTo(back, Message(text, "wait"))
     notes = [*stopped] + [
         say(
-            "This slip opens only once a colleague has confirmed it, by {until}. Tell your colleague: on "
-            "the first page, number {number}.",
+            "This slip will not work until a colleague confirms it. They must do so by {until}, by entering "
+            "the number {number} on their home page.",
             day(slip.entered.until),
             slip.entered.number,
         )
@@ -149,10 +150,10 @@ def show_sheets(office: Office, request: PageRequest, printing: PrintJob) -> Ans
 @routes.post("print/{printing}", kept_as("printing", PrintJob))
 def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Job:
     """Note that the slips are printed, and drop their secrets from memory."""
-    session = yield say("Noting which slips are printed")
+    session = yield say("Marking the slips as printed")
     confirm_printed(session, printing.slips)
     office.forget(request.text("printing"))
-    return GoTo(printing.back, Message(say("Hand out each sheet folded, to the family only.")))
+    return GoTo(printing.back, Message(say("Fold each slip, and give it only to the child's family.")))
 
 
 # Requests that need a second member of staff
@@ -161,7 +162,7 @@ def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Jo
 @routes.post("confirm", task="confirm")
 def show_waiting_request(office: Office, request: PageRequest) -> Job:
     """Find by number a family's request that a colleague entered, and show it for confirmation."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     return _confirmation_page(office, session, find_waiting(session, request.text("waiting").lower()))
 
 

@@ -19,6 +19,9 @@ def correct_chosen(session: Session, request: PageRequest, shown: Sequence[Diffe
         raise done.errors[0]
     if done.waiting:
         return Message(
-            say("Signed. It is kept on this computer, and will be sent when the server answers."), "wait"
+            say("Signed and saved on this computer. It will be sent as soon as the server can be reached."),
+            "wait",
         )
-    return Message(say("{count} record is corrected.", len(chosen), plural="{count} records are corrected."))
+    return Message(
+        say("{count} record has been corrected.", len(chosen), plural="{count} records have been corrected.")
+    )

@@ -40,13 +40,17 @@ class DisputedRecord:
         """The family's objection, and the school's answer."""
         text = say("The family says that this is wrong.")
         if self.right:
-            text = say("The family says: {right} is right, not {value}.", self.right, self.value)
+            text = say(
+                "The family says that the mark should be {right}, not {value}.", self.right, self.value
+            )
         if self.is_unwanted:
-            text = say("The family asks you to take this record back.")
+            text = say("The family asks you to withdraw this record.")
         elif self.wrong_field:
-            text = say("The family says that this is wrong: {field}.", word(self.wrong_field, "wrong_field"))
+            text = say(
+                "The family says that this detail is wrong: {field}.", word(self.wrong_field, "wrong_field")
+            )
         if self.answered_on:
-            text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))
+            text += " " + say("Reply sent on {day}: the record is correct.", day(self.answered_on))
         return text
 
 

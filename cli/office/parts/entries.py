@@ -145,7 +145,7 @@ def refusal_of(reason: str) -> Refusal:
     return Refusal(
         why=translated(advice.page_text) or translated(reason).removeprefix(f"{code}: "),
         todo=translated(advice.page_todo)
-        or say("Correct the file and import it again. Existing records do not change."),
+        or say("Correct the file and import it again. Existing records will not be changed."),
         is_worth_again=advice.is_worth_again,
     )
 
@@ -199,7 +199,7 @@ def _with_purpose(summary: EntrySummary, title: str) -> str:
     """Add to the title of an entry whether the records are withdrawals or corrections."""
     count = len(summary.records)
     if len(summary.withdrawals) == count:
-        return say("Taken back: {list}", title)
+        return say("Withdrawn: {list}", title)
     return (
         say("Corrected: {list}", title) if len(summary.withdrawals) + summary.corrections == count else title
     )

@@ -101,7 +101,9 @@ def cells_of(preview: Preview) -> CellVerdicts:
         wrong.setdefault(problem.where, []).append(problem_text(problem))
     pairs = list(plan.verdicts.pairs()) if plan.verdicts else []
     wrong |= {
-        draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"
+        draft.where: [say("differs from the ledger")]
+        for draft, verdict in pairs
+        if verdict.word == "conflict"
     }
     children = preview.enrolment.children if preview.enrolment else ()
     return CellVerdicts(

@@ -22,62 +22,67 @@ FOR_PARENTS, FOR_PUPIL = Sentence("For the parents"), Sentence("For the pupil in
 LETTER = (
     Sentence("Your child's marks and awards: see for yourself"),
     Sentence(
-        "The school keeps final marks, awards and attendance. With this slip you see them on your phone, and "
-        "who has looked at them."
+        "The school keeps records of final marks, awards and attendance. With this slip you can see them on "
+        "your phone, and find out who has looked at them."
     ),
     Sentence("1. Point your camera at the QR code below. You need a pen."),
     Sentence("2. The page shows 16 digits: write them into the boxes."),
-    Sentence("3. Keep the lower half as you keep a document. You may throw the upper half away."),
+    Sentence("3. Keep the lower half with your important documents. You can throw the upper half away."),
     Sentence(
-        "You need not do anything: nothing changes at school. The other parent gets a slip of his or her "
-        "own. No phone? Ask at the office."
+        "Using this slip is optional, and makes no difference to how your child is treated. The other "
+        "parent gets a separate slip. No phone? Ask at the office."
     ),
 )
 LETTER_TO_PUPIL = (
     Sentence("Your marks and awards: see for yourself"),
     *LETTER[1:5],
-    Sentence("You need not do anything: nothing changes at school. No phone? Ask at the office."),
+    Sentence(
+        "Using this slip is optional, and makes no difference to how you are treated at school. No phone? "
+        "Ask at the office."
+    ),
 )
 CODE = (
     Sentence("Point your camera at the QR code"),
-    Sentence("Or type the address and these numbers. Open the slip by {day}."),
+    Sentence("Or go to this address and type in these numbers. Use the slip for the first time by {day}."),
 )
-SECRET = Sentence("Tell these 16 digits to nobody")
+SECRET = Sentence("Never tell anyone these 16 digits")
 CAREFUL = (
-    Sentence("Nobody may ask for the digits"),
+    Sentence("Nobody has the right to ask for your 16 digits"),
     Sentence(
-        "Not the school, not a teacher, not a caller. Do not photograph this slip. If the page says that "
-        "somebody else has opened the slip, call the school at once."
+        "That includes our staff, teachers and anyone who phones you. Do not photograph this slip. If the "
+        "page says that somebody else has opened the slip, call us at once."
     ),
 )
 
-HEADING = Sentence("What you asked for on paper")
+HEADING = Sentence("Confirmation of your written request")
 TO_KEEP = Sentence(
-    "Keep this page. You can take this back: sign a form at the school, or use your slip if you have one. It "
-    "does not affect your child at school."
+    "Keep this page. To withdraw your request, sign a form at our office, or use your slip if you have one. "
+    "Your request makes no difference to how your child is treated."
 )
 IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
 THE_SCHOOL = Sentence("the school")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
 
 WISHES = (
-    Sentence("What I want the school to do with the records of my child (mark one)"),
-    Sentence("Show them to nobody outside the school."),
-    Sentence("Erase what no law requires. Which kind, which years:"),
-    Sentence("Show records to another office. Which, to whom, what for, until when:"),
+    Sentence("What I want done with my child's records (tick one)"),
+    Sentence("Do not show them to anyone outside the school."),
+    Sentence("Erase records that are not required by law. Which kinds, and for which years:"),
+    Sentence(
+        "Share records with another agency. Which records, with whom, for what purpose, and until when:"
+    ),
     Sentence("Mark a record as wrong. Which one, and why:"),
-    Sentence("Take back what I asked for earlier. What, and when:"),
+    Sentence("Withdraw an earlier request. Which request, and its date:"),
 )
 SIGNED = (
     Sentence("Signed by"),
-    Sentence("Name, day, signature:"),
+    Sentence("Name, date, signature:"),
     Sentence("The number on my slip, if I have one and have never opened it:"),
 )
 KNOW = (
-    Sentence("You need not sign anything: then nothing changes at school"),
+    Sentence("You do not have to sign this form. If you do not, nothing changes"),
     Sentence(
-        "Use one form for each child and each request. It is valid for 30 days. You get a page that says "
-        "what was recorded."
+        "Use a separate form for each child and each request. A signed form is valid for 30 days. You will "
+        "get a printed confirmation of what was recorded."
     ),
 )
 

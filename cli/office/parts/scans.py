@@ -30,7 +30,8 @@ def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes]
     if all(len(data) <= scans.BYTES_MAX for data in files):
         return files, []
     note = say(
-        "The file is larger than {size} MB, so this computer will keep only its fingerprint.",
+        "The file is larger than {size} MB, so this computer will keep only its checksum, not the file "
+        "itself.",
         scans.BYTES_MAX // 1024**2,
     )
     return [], [note]

@@ -63,7 +63,7 @@ class PageRequest:
         typed = next(iter(self.texts(name)), "").strip().strip('"')
         path = Path(os.path.expanduser(typed))
         if not path.is_absolute():
-            raise Usage("type the whole path, or copy it from the file manager")
+            raise Usage("type the full path, or copy it from the file manager")
         return path
 
     def digits(self, name: str) -> bytes:
@@ -74,8 +74,8 @@ class PageRequest:
         typed = "".join(self.text(name).split()).lower()
         if not _DIGITS.fullmatch(typed):
             raise Usage(
-                "The number has 64 digits, 0 to 9 and a to f. You typed {digits}. Compare them with the "
-                "paper.",
+                "The number must have 64 characters (0 to 9, and a to f), but you typed {digits}. Compare "
+                "it with the original.",
                 sum(character in "0123456789abcdef" for character in typed),
             )
         return bytes.fromhex(typed)

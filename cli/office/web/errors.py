@@ -39,7 +39,7 @@ def describe_error(error: BaseException) -> ErrorMessage:
     codes = [error.problem.code] if isinstance(error, ProblemAnswer) else [found.code for found in problems]
     if "author.late" in codes:  # the table's advice promises to send a list, but there may be none
         text = translated(advice_for_code("author.late").page_text)
-        return ErrorMessage(text=text, todo=say("Ask the registrar to renew them."))
+        return ErrorMessage(text=text, todo=say("Ask the registrar to renew your rights."))
     text = translated(advice.page_text) or text_of(error)
     return ErrorMessage(text=text, todo=todo, problems=tuple(map(worded, problems)))
 

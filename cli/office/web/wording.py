@@ -29,43 +29,55 @@ _KINDERGARTEN = {
     "{name} (year of study {level})": Sentence("{name} (pre-school)"),
     "A class list": Sentence("A list of groups"),
     "First day in the class": Sentence("First day in the group"),
-    "Give the class, the first day, and how the child came.": Sentence(
-        "Give the group, the first day, and how the child came."
+    "Enter the class and the first day, and choose where the child comes from.": Sentence(
+        "Enter the group and the first day, and choose where the child comes from."
     ),
     "from another school": Sentence("from another kindergarten"),
-    "goes to school for the first time": Sentence("goes to kindergarten for the first time"),
-    "Another class, name or number": Sentence("Another group, name or number"),
-    "To another class": Sentence("To another group"),
-    "First day in another class": Sentence("First day in another group"),
-    "Give the first day in the new class.": Sentence("Give the first day in the new group."),
+    "is starting school for the first time": Sentence("is starting kindergarten for the first time"),
+    "Change class, name or number": Sentence("Change group, name or number"),
+    "Move to another class": Sentence("Move to another group"),
+    "First day in the new class": Sentence("First day in the new group"),
+    "Enter the first day in the new class.": Sentence("Enter the first day in the new group."),
     "It is another pupil's": Sentence("It is another child's"),
     "Move up": Sentence("Move to the next group"),
     "Next class": Sentence("Next group"),
     "{name}: next class": Sentence("{name}: next group"),
-    "as the class": Sentence("as the group"),
+    "same as the class": Sentence("same as the group"),
     "New pupils": Sentence("New children"),
     "Pupils in the draft: {pupils}": Sentence("Children in the draft: {pupils}"),
     "Check the new classes: {pupils}": Sentence("Check the new groups: {pupils}"),
     "Check the new pupils: {pupils}": Sentence("Check the new children: {pupils}"),
-    "Does a pupil repeat the year, change the class or leave? Open the class, and fill in only that "
+    "If a pupil repeats the year, changes class or leaves, open their class below, and fill in only that "
     "pupil's row.": Sentence(
-        "Does a child go to a different group, or leave? Open the group, and fill in only that child's row."
+        "If a child moves to a different group or leaves, open their group below, and fill in only that "
+        "child's row."
     ),
     "each class needs its next class, or else has to leave: fill in the empty rows": Sentence(
-        "each group needs its next group, or else has to leave: fill in the empty rows"
+        "each group must either move to a next group or leave: fill in the empty rows"
     ),
     "Your child's marks and awards: see for yourself": Sentence("Your child's records: see for yourself"),
-    "The school keeps final marks, awards and attendance. With this slip you see them on your phone, "
-    "and who has looked at them.": Sentence(
-        "The kindergarten keeps records of awards and attendance. With this slip you see them on your "
-        "phone, and who has looked at them."
+    "The school keeps records of final marks, awards and attendance. With this slip you can see them on "
+    "your phone, and find out who has looked at them.": Sentence(
+        "The kindergarten keeps records of awards and attendance. With this slip you can see them on your "
+        "phone, and find out who has looked at them."
     ),
     "{count} pupil is enrolled.": Sentence(
         "{count} child is enrolled.", plural="{count} children are enrolled."
     ),
-    "{count} pupil loses these records:": Sentence(
-        "{count} child loses these records:", plural="{count} children lose these records:"
+    "By class": Sentence("By group"),
+    "pupil number": Sentence("child's number"),
+    "Records from another school": Sentence("Records from another organisation"),
+    "The school's journal": Sentence("The electronic journal"),
+    "Do not show them to anyone outside the school.": Sentence(
+        "Do not show them to anyone outside the kindergarten."
     ),
+    "do not show the records to anyone outside the school": Sentence(
+        "do not show the records to anyone outside the kindergarten"
+    ),
+    "It is from before the pupil came to this school": Sentence(
+        "It is from before the child came to this kindergarten"
+    ),
+    "The school does not record this": Sentence("The kindergarten does not record this"),
 }
 WORDING: Mapping[Sort, Mapping[str, Sentence]] = {
     "school": {},

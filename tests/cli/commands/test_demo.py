@@ -154,7 +154,7 @@ def test_kept_nodes_answer_until_they_are_stopped(demo: dict[str, Any]) -> None:
 
 def test_it_ends_with_an_office_to_click_through(demo: dict[str, Any]) -> None:
     """The demonstration's class is in it, at the nodes that are kept running."""
-    assert SCHOOL in demo["today"] and "everything is sent" in demo["today"]
+    assert SCHOOL in demo["today"] and "everything has been sent" in demo["today"]
 
 
 def test_one_proposal_waits_in_its_office(demo: dict[str, Any]) -> None:

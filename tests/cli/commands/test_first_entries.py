@@ -251,10 +251,10 @@ def test_the_office_prints_the_model_notice_and_enrols_with_it(user: NewUser) ->
     child = {"name": NADIA[2], "class": "10A", "date": "2026-09-01", "entry_type": "transfer"}
     with OfficeClient(user.home / ".pledger") as office:
         office.press("Open", passphrase=PASSPHRASE)
-        assert "It was the model notice" in office.get("add")
+        assert "We used the model notice" in office.get("add")
         assert "What we record about your child" in office.follow("Print the model notice")
         office.get("add")
-        assert "Choose the notice" in office.press("Check it", **child)
+        assert "Choose the privacy notice" in office.press("Check it", **child)
         office.press("Check it", **child, is_model="1")
         assert "Recorded." in office.press("Sign")
     [pupil] = user.ask("pupils")["pupils"]

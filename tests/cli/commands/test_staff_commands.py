@@ -278,7 +278,7 @@ def test_a_list_imported_twice_adds_nothing_and_says_so(enrolled: Computer, scri
     enrolled.type("import", path, "--yes")
     node = script()
     result = enrolled.type("import", path)
-    assert "2 already recorded" in result.stdout and "nothing to add" in result.stdout
+    assert "2 already recorded" in result.stdout and "nothing new to add" in result.stdout
     assert (len(enrolled.entries()), node.got, node.asked) == (2, [], 3), "losses, news, and one check"
 
 

@@ -36,7 +36,7 @@ def registrar(agency: Agency, nodes: Nodes) -> Registrar:
 def first_page(office: OfficeClient) -> str:
     """Let the office ask for its rights, as it does each day, and return the first page."""
     office.get("settings")
-    office.press("Who has a right to this school's records, and until when")
+    office.press("Who has access to our records, and until when")
     return office.get("classes")
 
 
@@ -143,7 +143,7 @@ def test_a_page_that_is_loaded_again_knows_of_the_renewal(
         assert "Your rights end" in office.get(page)
         registrar.staff("renew", "--until", in_days(700), "--yes")
         assert "Your rights end" not in office.get(page)
-        assert "could not be fetched" not in office.get("classes")
+        assert "could not be downloaded" not in office.get("classes")
 
 
 def test_a_grant_that_is_too_narrow_is_named_and_widened_only_on_request(

@@ -42,7 +42,7 @@ def row(office: OfficeClient, name: str) -> str:
 
 
 def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) -> None:
-    assert "0 of 2 classes are complete. Nothing yet: 5б." in office.get("classes")
+    assert "0 of 2 classes are complete. No marks yet: 5б." in office.get("classes")
     assert row(office, "7а") == " 3 1 no Физика, 1 mark"
     assert row(office, "5б") == " 1 nothing yet all subjects"
     office.follow("quarter 1")
@@ -61,7 +61,7 @@ def test_the_class_table_marks_a_leaver_and_counts_a_child_with_two_ids_once(
     assert row(office, VARVARA) == " 4 no marks yet"
     office.get("classes")
     assert row(office, "7а") == " 2 ✓all no Физика"
-    assert "Nothing yet" not in office.text, "5б has no other pupil"
+    assert "No marks yet" not in office.text, "5б has no other pupil"
 
 
 def test_a_correction_does_not_change_the_order_of_subjects(office: OfficeClient) -> None:
@@ -72,7 +72,7 @@ def test_a_correction_does_not_change_the_order_of_subjects(office: OfficeClient
     office.press("Sign")
     open_class(office)
     assert "Алгебра Физика" in office.text
-    text = office.follow("Report cards of all")
+    text = office.follow("Report cards for the class")
     assert text.index("Алгебра") < text.index("Физика")
 
 
@@ -116,7 +116,7 @@ def test_one_answer_counts_for_all_pupils_without_a_mark(computer: Computer, off
     sign_marks(computer, "7a-03;q2;Физика")
     open_class(office)
     office.follow("?")
-    assert "The same" not in office.text, "he is the only pupil without a mark in algebra"
+    assert "without a mark either" not in office.text, "he is the only pupil without a mark in algebra"
     office.press("Next", said="term")
     office.follow("?")
     office.press("Next", said="term", all="1")
@@ -135,7 +135,7 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(
     assert row(office, "Subject") == " quarter 1 quarter 2 quarter 3 quarter 4 year"
     assert row(office, "Алгебра") == " 4 –no mark"
     assert row(office, "Days missed") == " 7"
-    assert row(office, "of these without an excuse") == " 2"
+    assert row(office, "of which unauthorised") == " 2"
     assert "VSOSH" in office.text
     assert "Алгебра, quarter 1" in press_record(office, "4")
 
@@ -146,6 +146,6 @@ def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(
     """A pupil who has left gets no sheet."""
     leave(computer, "7a-02", "2026-11-10", offline=True)
     open_class(office)
-    text = office.follow("Report cards of all")
+    text = office.follow("Report cards for the class")
     assert "2 sheets" in text and ALENA in text and VARVARA in text and TIHON not in text
     assert office.html.count('<section class="report-card">') == 2

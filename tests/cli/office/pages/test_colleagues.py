@@ -37,7 +37,7 @@ def test_mistakes_and_the_alarm_are_shown_and_no_page_has_a_whole_key(clerk: Cle
         office.press("Add", name="Marina", code=code, gets="names")
         for page in (other, office, other):
             page.get("colleagues")
-            page.press("Look into it now")
+            page.press("Check the folder now")
         assert "Marina" in office.text and "names only" in office.text and "7а" in other.get("classes")
         for path in ("colleagues", "settings", "first/key", "lost"):
             office.get(path)
@@ -45,7 +45,7 @@ def test_mistakes_and_the_alarm_are_shown_and_no_page_has_a_whole_key(clerk: Cle
 
         spy.type("staff", "colleagues", "--add", code, "--folder", tmp_path)
         other.get("colleagues")
-        other.press("Look into it now")
+        other.press("Check the folder now")
         assert "Two different people" in other.get("classes")
         office.get("colleagues")
         office.press("Remove")
@@ -67,7 +67,7 @@ def test_a_club_gets_names_by_check_codes(clerk: Clerk, tmp_path: Path) -> None:
             assert ERROR in school.html and school.saved == b""
         school.press("Save the names", club=code)
         file = {"file": ("names.pledger", school.saved)}
-        office.press("Take the file", files=file, sender=UNKNOWN)
+        office.press("Load the file", files=file, sender=UNKNOWN)
         assert ERROR in office.html and not club.register().pupils
-        office.press("Take the file", files=file, sender=sender)
+        office.press("Load the file", files=file, sender=sender)
     assert list(club.register().pupils) == ["7b-01"]

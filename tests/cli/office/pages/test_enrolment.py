@@ -42,7 +42,7 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     """A second portfolio of the same child would stay for good."""
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
-    assert "Yes, this is another child" in text
+    assert "Yes, this is a different child" in text
     assert "Сказкина Алёна" not in names(computer)
     office.press("Check it", is_another="1")
     assert "Recorded." in office.press("Sign")
@@ -58,7 +58,7 @@ def test_namesakes_are_told_apart_by_their_numbers(office: OfficeClient) -> None
     namesakes = [f"{ALENA} · 7a-01", f"{ALENA} · A926"]
     open_class(office)
     assert {*namesakes, TIHON} <= office.page.links.keys()
-    cards = office.follow("Report cards of all")
+    cards = office.follow("Report cards for the class")
     assert all(name in cards for name in namesakes)
     open_class(office)
     office.press("Type marks", subject="Алгебра", term="year")
@@ -94,11 +94,11 @@ def test_a_change_of_class_is_signed_on_the_given_day_and_is_no_move_up(
     office.get("add")
     office.press("Check it", **CHILD | {"class": "7б"})
     office.press("Sign")
-    office.follow("Another class, name or number")
+    office.follow("Change class, name or number")
     office.press("Change", to="7а")
     assert "Sign" not in office.buttons
     office.follow("Back")
-    office.follow("Another class, name or number")
+    office.follow("Change class, name or number")
     office.press("Change", to="7а", date="2026-12-07")
     office.press("Sign")
     [record] = computer.entries()[-1].records
@@ -108,7 +108,7 @@ def test_a_change_of_class_is_signed_on_the_given_day_and_is_no_move_up(
 def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
     office.get("add")
     text = office.press("Check it", **CHILD, shown_on="")
-    assert (office.status, "Choose the notice that the family was shown" in text) == (422, True)
+    assert (office.status, "Choose the privacy notice that the family was shown" in text) == (422, True)
     assert ("name", ZLATA) in office.page.forms[-1].fields
 
 
@@ -126,7 +126,7 @@ def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk
     with unlocked_office(clerk.home) as office:
         office.get("signed")
         office.follow(next(link for link in office.page.links if "roster.csv" in link))
-        office.press("Correct all 3", **{"field-date": "2024-08-26"})
+        office.press("Correct all 3 records", **{"field-date": "2024-08-26"})
         office.press("Sign")
         assert {record.fields["date"] for record in live_records(clerk, "enrolment")} == {"2024-08-26"}
         new_record(office, TIHON, "contest_award")
@@ -157,7 +157,7 @@ def test_a_free_name_stays_as_typed_and_only_its_year_is_signed(
     assert [record.fields["class_level"] for record in entry.records if record.kind == "enrolment"] == [level]
     assert not any(name.encode() in record.owner_part + record.shown_part for record in entry.records)
     assert f"Class {name}" in open_class(office, name) and ZLATA in office.text
-    assert f"Class {name}" in office.follow("Report cards of all")
+    assert f"Class {name}" in office.follow("Report cards for the class")
     office.get("classes")
     order = [link for link in office.page.links if link in (name, "7а")]
     assert order == ([name, "7а"] if level < 7 else ["7а", name])
@@ -185,7 +185,7 @@ def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk
     with unlocked_office(clerk.home) as office:
         open_pupil(office, TIHON)
         leave()
-        office.press("Take the leaving back")
+        office.press("Cancel the leaving record")
         office.press("Sign")
         assert clerk.register().pupils["7a-02"] == before and not live_records(clerk, "transfer")
         leave()

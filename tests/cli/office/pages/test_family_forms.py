@@ -40,7 +40,7 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
         for slip in printed_slips(office.html, clerk.agency.url):
             slip.open()
         office.get("classes")
-        assert "have opened a slip already" in office.press("7а: make and print 2")
+        assert "have already used a slip" in office.press("7а: make and print 2")
         assert "7а: make and print" not in office.get("classes")
         assert len(OPENED.read(clerk.store)) == 2
 
@@ -49,14 +49,14 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
     """A clerk enters the form, and a colleague's computer with names and no records learns of it."""
     give_names(clerk, colleague)
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "A form the family signed", "Show or record less")
+        open_alena(office, "A form the family signed", "Restrict sharing or recording")
         text = office.press("Check it", {"form": ("no.pdf", b"no")}, scope="recording", signed_on=TODAY)
         assert "Record nothing that no law requires." in text
         assert "In force since" in office.press("Sign")
     with at_work(colleague) as session:
         catch_up(session, "send")
     with unlocked_office(colleague.home) as office:
-        assert "the family wants nothing recorded" in open_alena(office)
+        assert "the family has opted out of recording" in open_alena(office)
         office.get("import")
         marks = RESULTS.replace("Алгебра", "География").encode()
         text = office.press("Next", files={"file": ("marks.csv", marks)})
@@ -99,9 +99,9 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
 def test_after_a_change_of_name_the_office_offers_a_new_slip(clerk: Clerk) -> None:
     [old] = slips_of(clerk, "7a-01")
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Another class, name or number")
-        assert "slip has the old name" in office.press("Change", name="Былинина Алёна")
-        assert "Былинина Алёна" in office.press("End the old slip and make a new one")
+        open_alena(office, "Change class, name or number")
+        assert "slip shows the old name" in office.press("Change", name="Былинина Алёна")
+        assert "Былинина Алёна" in office.press("Cancel the old slip and make a new one")
         assert office.html.count("<img") == 1
     assert old.ask("see", signer=slip_key(old.seed))["ended"]
 
@@ -143,7 +143,7 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
         office.press("Next", happened="court")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
-        office.press("The family takes it back")
+        office.press("Enter the family's withdrawal")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
     with unlocked_office(colleague.home) as office:
@@ -167,7 +167,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         text = office.press("Sign")
         assert "Not in force yet" in text
         [wish] = re.findall("number ([0-9a-f]+)", text)
-        open_alena(office, "A form the family signed", "Show or record less")
+        open_alena(office, "A form the family signed", "Restrict sharing or recording")
         office.press("Check it", {"form": ("no.pdf", b"no")}, scope="showing", signed_on=TODAY)
         assert "In force since" in office.press("Sign")
         open_alena(office, "A form the family signed", "A record is wrong")
@@ -185,19 +185,19 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         open_alena(office, "A form the family signed")
         text = office.press("Show what the family asked for")
         assert "shown to nobody outside the school" in text and "on paper" in text
-        office.press("The family takes it back")
+        office.press("Enter the family's withdrawal")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         assert "Not in force yet" in office.press("Sign")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
-        assert "The slip has ended." in office.press("It was lost")
+        assert "The slip has been cancelled." in office.press("It was lost")
     with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=slip)
         assert "Сказкина Алёна" in text and "a slip for the pupil, for viewing only" in text
         assert "Confirmed." in office.press("Confirm")
         office.press("Show it", waiting=wish)
-        assert "not the form that your colleague entered" in office.press(
+        assert "not the scan that your colleague attached" in office.press(
             "Confirm", {"form": ("x.pdf", b"x")}
         )
         assert "In force since" in office.press("Confirm", FORM)

@@ -25,7 +25,7 @@ def test_a_person_keeps_or_destroys_each_case(clerk: Clerk, pupils: int) -> None
     with lying_node(*(record.hash for record in clerk.records() if record.kind == "subject_result")):
         clerk.type("outbox", "send")
     with unlocked_office(clerk.home) as office:
-        assert f"without proof: {pupils}." in office.get("classes")
+        assert f"Children affected: {pupils}." in office.get("classes")
         listed = office.follow("Hidden records")
         assert listed.count("O'Brien") == pupils and "Алгебра" not in listed
         assert "tick at least one" in office.press("Destroy the ticked records")
@@ -48,9 +48,9 @@ def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(StaffQuestions, "_destroyed", fail)
             clerk.type("outbox", "send")
-        assert "could not be fetched since" in office.get("classes")
+        assert "could not be downloaded since" in office.get("classes")
         clerk.type("outbox", "send")
-        assert "could not be fetched" not in office.get("classes")
+        assert "could not be downloaded" not in office.get("classes")
 
 
 @pytest.mark.usefixtures("two_marks")

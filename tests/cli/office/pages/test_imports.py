@@ -121,7 +121,7 @@ def test_the_next_file_with_the_same_header_costs_a_term_and_a_year(
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
     """The page of the classes names the list until it is signed."""
     text = read(office, "Чужой Прохор;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n")
-    assert "1 name is not in the class register: Чужой Прохор" in text
+    assert "1 name does not match any enrolled child: Чужой Прохор" in text
     assert "marks.csv is not signed yet." in office.get("classes")
     office.follow("Show")
     office.press("Sign 2 marks")
@@ -136,15 +136,15 @@ def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
     """A colleague had recorded a mark of the waiting list, so the rest went as another entry."""
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     node.answers[:0] = [down()] * 2
-    assert "2 signed records wait" in office.press("Sign 2 marks")
+    assert "2 signed records are saved" in office.press("Sign 2 marks")
     waiting = next(entry for entry in computer.entries() if entry.records[0].kind == "subject_result")
     node.answers[:] = [repetition([waiting.records[0].hash]), *["accept"] * 9]
     office.get("signed")
     office.press("Send now")
     office.get("signed")
     office.follow("marks.csv")
-    office.follow("Take it back")
-    assert "The list is taken back." in office.press("Take it back")
+    office.follow("Withdraw the list")
+    assert "The list has been withdrawn." in office.press("Withdraw the list")
 
 
 def test_a_person_says_which_namesake_a_row_means(computer: Computer, office: OfficeClient) -> None:
@@ -272,7 +272,7 @@ def test_without_a_node_nobody_is_called_enrolled(node: ScriptedNode, office: Of
     choose_class(office, "Лукоморьева;Злата;7а\n")
     node.answers[:] = [down()] * 9
     text = office.press("Enrol the children with a tick")
-    assert "2 signed records wait" in text and "is enrolled" not in text
+    assert "2 signed records are saved" in text and "is enrolled" not in text
 
 
 # Without a node, and in two tabs
@@ -327,6 +327,6 @@ def test_a_network_that_asks_to_log_in_loses_nothing(
     with monkeypatch.context() as away:
         away.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: hotel))
         said = office.press("Sign 2 marks")
-        assert "If this network asks you to log in" in said and "2 signed records wait" in said
+        assert "If this network asks you to log in" in said and "2 signed records are saved" in said
     office.get("signed")
-    assert "2 records are at the server now." in office.press("Send now")
+    assert "2 records have been sent to the server." in office.press("Send now")

@@ -108,7 +108,7 @@ def test_a_school_switches_proposals_on_and_off_in_its_settings(clerk: Clerk) ->
             catch_up(session, "desk")
         assert "Inbox (1)" in office.get("classes")
         with unlocked_office(colleague_of(clerk).home) as second:
-            assert "Proposals that are waiting: 1." in second.get("settings/proposals")
+            assert "Pending proposals: 1." in second.get("settings/proposals")
             assert "Show it" not in second.get("inbox")
             second.get("settings/proposals")
             second.press("Switch proposals off")
@@ -121,10 +121,10 @@ def test_an_old_node_and_a_missing_right_are_named(
     grant(clerk.agency, "head", role="deputy_head")
     head = clerk_of(clerk.agency, tmp_path / "head", "head")
     with unlocked_office(head.home) as office:
-        assert "Your rights do not cover that" in office.get("settings/proposals")
+        assert "You do not have these rights" in office.get("settings/proposals")
     monkeypatch.delitem(ACTIONS, "proposals")
     with unlocked_office(clerk.home) as office:
-        assert "too old for proposals" in office.get("settings/proposals")
+        assert "too old to support proposals" in office.get("settings/proposals")
 
 
 def test_the_clerk_edits_ticks_and_signs_and_the_family_sees_the_record(desk: Desk) -> None:
@@ -141,7 +141,7 @@ def test_the_clerk_edits_ticks_and_signs_and_the_family_sees_the_record(desk: De
     office.press("Change something")
     fill_in(office, {"date": CHESS["date"], "result": "Second place"}, kind="sport_award")
     assert "Sign" in office.buttons and states(desk.mother) == [("waiting", "")]
-    assert "No proposal is waiting" in office.press("Sign")
+    assert "There are no pending proposals" in office.press("Sign")
     [award] = live_records(desk.clerk, "sport_award")
     assert award.fields == {**CHESS, "result": "Second place", "evidence_hash": scans.scan_hash(PHOTO)}
     assert (award.pseudonym, award.source) == (desk.clerk.register().pupils["7a-01"].pseudonym, "family")
@@ -162,7 +162,7 @@ def test_the_clerk_declines_mutes_and_takes_a_slip_again(desk: Desk) -> None:
     assert "&lt;b&gt;" in desk.office.html and "Check it" in desk.show_first()
     assert ALENA in desk.office.press("Mute this slip")
     assert states(desk.mother) == [("declined", "muted"), *[("declined", "unreadable")] * 3]
-    desk.office.press("Take proposals again")
+    desk.office.press("Accept proposals again")
     assert desk.mother.ask("see")["proposing"]["limit"] == "" and scans_at(desk.clerk) == []
 
 
@@ -237,7 +237,11 @@ def test_a_proposal_that_is_taken_back_is_never_reported_as_answered(
     monkeypatch.setattr(proposals, "_answer", take_back_first)
     desk.check_first()
     text = desk.office.press("Sign")
-    assert "taken it back" in text and "The family sees it" not in text and len(desk.awards) == 1
+    assert (
+        "withdrawn its proposal" in text
+        and "The family will see the achievement" not in text
+        and len(desk.awards) == 1
+    )
 
 
 def crash(*_: object, **__: object) -> None:
@@ -262,7 +266,7 @@ def test_a_crash_after_signing_leads_to_no_second_record(desk: Desk, before: str
     desk.office.press("Sign")
     desk.show_first()
     assert "Check it" not in desk.office.buttons
-    desk.office.press("Tell the family that it is recorded")
+    desk.office.press("Tell the family that it has been recorded")
     assert states(desk.mother) == [("recorded", "")] and len(desk.awards) == 1
 
 
@@ -333,10 +337,10 @@ def test_a_scan_that_the_office_adds_is_kept_unless_it_is_too_large_or_of_a_cert
             new_record(office, ALENA, kind)
             chosen = {"field-evidence_hash": ("scan", data)}
             text = office.press("Check it", chosen, **typed, **{"field-document_no": "A-1"})
-            assert ("only its fingerprint" in text) == (kind == "project")
+            assert ("only its checksum" in text) == (kind == "project")
             office.press("Change something")
             office.press("Check it", **({"field-title": "Scanned"} if data == pdf else {}))
             office.press("Sign")
         press_record(office, "Scanned")
-        office.press("Save the file that belongs to this record")
+        office.press("Download the attached file")
         assert [office.saved] == scans_at(clerk) == [pdf] and len(read_downloads(clerk.store)) == 1

@@ -41,7 +41,7 @@ def values(clerk: Clerk, kind: str = "subject_result", field: str = "value") -> 
 
 def test_a_wrong_cell_is_marked_and_the_others_keep_their_marks(clerk: Clerk, office: OfficeClient) -> None:
     open_column(office)
-    assert "Correct the marked cells" in check_marks(office, {ALENA: "5", TIHON: "7"})
+    assert "Correct the highlighted cells" in check_marks(office, {ALENA: "5", TIHON: "7"})
     assert office.html.count('aria-invalid="true" aria-describedby') == 1
     check_marks(office, {TIHON: "4"})
     assert "Recorded." in office.press("Sign")
@@ -62,7 +62,7 @@ def test_a_new_and_a_changed_mark_are_one_entry(clerk: Clerk, office: OfficeClie
     check_marks(office, {ALENA: "5"})
     office.press("Sign")
     open_column(office)
-    assert "To take a mark back" in check_marks(office, {ALENA: ""})
+    assert "To withdraw a mark" in check_marks(office, {ALENA: ""})
     assert f"{ALENA} 5 3" in check_marks(office, {ALENA: "3", TIHON: "4"})
     office.press("Sign")
     assert values(clerk) == {ALENA: "3", TIHON: "4"} and len(clerk.entries()) == 3
@@ -89,7 +89,7 @@ def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: Offi
     award = {"title": "Кубок города", "result": "1 место", "date": "2026-10-12"}
     open_class(office)
     office.press("Next", kind="sport_award")
-    assert "Tick at least one pupil." in fill_in(office, award)
+    assert "Tick at least one child." in fill_in(office, award)
     for name in (ALENA, ELISEY):
         office.fill(name)
     office.press("Check it")
@@ -98,7 +98,7 @@ def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: Offi
     office.press("Next", kind="sport_award")
     for name in (ALENA, TIHON):
         office.fill(name)
-    assert f"{ALENA}: This is recorded already." in fill_in(office, award)
+    assert f"{ALENA}: This has already been recorded." in fill_in(office, award)
     office.press("Sign")
     assert len(live_records(clerk, "sport_award")) == 3 and len(clerk.entries()) == 3
     assert "Кубок города 2 you" in office.get("signed")

@@ -26,7 +26,7 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 
 
 def save(office: OfficeClient, subjects: str) -> bytes:
-    office.fill("Further subjects, one on each line", subjects)
+    office.fill("Other subjects, one per line", subjects)
     office.press("Save the marksheets", term="q1", scale="ru5")
     return office.saved
 
@@ -70,7 +70,7 @@ def test_a_second_version_corrects_all_marks_at_once(clerk: Clerk, office: Offic
     office.press("Next", {"file": ("7a.xlsx", filled_in(data, {ALENA: 5, TIHON: 4}))})
     office.press("Sign 2 marks")
     assert "Recorded 4 (good), file 2 (unsatisfactory)" in drop(office, filled_in(data, {ALENA: 3, TIHON: 2}))
-    assert "2 records are corrected" in office.press("Correct all 2")
+    assert "2 records have been corrected" in office.press("Correct all 2 records")
     assert sorted(record.fields["value"] for record in live_records(clerk, "subject_result")) == ["2", "3"]
     assert len(clerk.entries()) == 3
 

@@ -47,7 +47,7 @@ def test_a_draft_of_june_is_signed_step_by_step(
     assert "The draft is saved" in office.press("Save the draft")
     assert len(clerk.entries()) == 1 and not [text for text in office.buttons if text.startswith("Check")]
 
-    assert "can be signed now" in open_year(office, monkeypatch, "2025-07-01")
+    assert "is ready to sign" in open_year(office, monkeypatch, "2025-07-01")
     assert "Небывалов Тихон 7а" in office.press("leave")
     assert "Recorded." in office.press("Sign") and "from 1 Sep 2025 on" in office.text
     assert clerk.register().pupils["7a-02"].left == "2025-06-30, transferred"
@@ -58,11 +58,11 @@ def test_a_draft_of_june_is_signed_step_by_step(
     office.press("enrol")
     assert "Sign" not in office.buttons, "nobody has said how the new pupil came"
     office.get("year")
-    office.fill("How did the newcomers of 8б come?", "transfer")
+    office.fill("Where do the new children in 8б come from?", "transfer")
     assert "Лужайкин Савва 8б, 1 Sep 2025, comes from another" in office.press("enrol")
-    assert "The next year can be prepared from 1 Jun 2026 on." in office.press("Sign")
+    assert "You can prepare the next year from 1 Jun 2026." in office.press("Sign")
     assert clerk.classes() == {"7a-01": "8б", "7a-02": "7а", "7b-01": "8б", "8б-001": "8б"}
-    assert "can be signed now" not in office.get("classes")
+    assert "is ready to sign" not in office.get("classes")
 
 
 def test_a_step_is_not_signed_before_its_day(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -111,7 +111,7 @@ def test_a_step_that_is_signed_in_two_tabs_is_recorded_once(
     office.html, office.url = with_unsigned
     office.press("Sign")
     office.html, office.url = with_button
-    assert "This is recorded already." in office.press("move")
+    assert "This has already been recorded." in office.press("move")
     assert len(clerk.entries()) == 2 and clerk.classes()["7a-01"] == "8а"
 
 
@@ -128,7 +128,7 @@ def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
     )
     office.press("Save the draft", unlisted="transferred")
     assert "Check the leavers: 1" in office.buttons
-    assert "These pupils repeat the year: Придумов Елисей" in office.press("move")
+    assert "These pupils will repeat the year: Придумов Елисей" in office.press("move")
     office.press("Sign")
     assert clerk.classes() == {"7a-01": "8а", "7a-02": "7а", "7b-01": "7б"}
     assert "Check the new classes: 1" not in office.buttons
@@ -175,6 +175,6 @@ def test_a_class_with_a_free_name_moves_as_a_person_says(
 
 def test_the_task_says_that_rights_have_ended(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
     office.get("settings")
-    office.press("Who has a right to this school's records, and until when")
+    office.press("Who has access to our records, and until when")
     assert "Your rights ended on" in open_year(office, monkeypatch, "2200-09-02")
     assert "Your rights ended on" in office.text

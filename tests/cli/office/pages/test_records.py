@@ -48,7 +48,7 @@ def test_two_pupils_whose_results_were_mixed_up(
     open_pupil(office, ALENA)
     press_record(office, "VSOSH")
     text = office.press("Check it", wrong="pupil", other=chosen(office, f"{TIHON} · 7a-02"))
-    assert f"{TIHON} has such a record too" in text
+    assert f"{TIHON} already has a matching record" in text
     office.press("Check it", right=right)
     assert awards(clerk) == {ALENA: "winner", TIHON: "participant"}, "nothing is signed yet"
     if right != "leave":

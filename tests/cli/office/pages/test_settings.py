@@ -30,15 +30,15 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
     """A school with a single key is warned where a second key is needed."""
-    agency, alone = offline_clerk.agency, "Your school has only one key"
+    agency, alone = offline_clerk.agency, "Only one member of your staff has a key"
 
     def ask() -> str:
         office.get("settings")
-        return office.press("Who has a right to this school's records, and until when")
+        return office.press("Who has access to our records, and until when")
 
     assert "no answer from" in ask()
     nodes.serve(agency)
-    assert "has given your key no rights" in ask()
+    assert "Your key has no rights: the registrar" in ask()
     grant(agency, "clerk")
     assert "(yours) school-1 clerk" in ask() and alone in office.text
     offline_clerk.type("outbox", "send")

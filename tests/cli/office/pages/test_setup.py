@@ -49,8 +49,8 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     assert code in office.press("Do I have rights now?")
     registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
     at_rest(nodes)
-    assert "Begin with the list" in office.press("Do I have rights now?")
-    assert "It was the model notice" in office.get("add")
+    assert "Start by importing a class list" in office.press("Do I have rights now?")
+    assert "We used the model notice" in office.get("add")
 
 
 def test_the_model_notice_is_offered_straight_after_the_admission(
@@ -61,7 +61,7 @@ def test_the_model_notice_is_offered_straight_after_the_admission(
     with unlocked_office(clerk_of(agency, tmp_path / "home").home) as office:
         grant(agency, "clerk", about=About(title="Oakfield", town="", telephone=""))
         office.get("import")
-        assert "It was the model notice" in office.press("Next", files={"file": ("a.csv", ROSTER.encode())})
+        assert "We used the model notice" in office.press("Next", files={"file": ("a.csv", ROSTER.encode())})
 
 
 def test_no_key_is_made_by_what_is_wrong(
@@ -72,9 +72,9 @@ def test_no_key_is_made_by_what_is_wrong(
     nodes.serve(agency)
     false = replace(parse_invitation(agency.invitation), roster_hash=bytes(32))
     for typed, told in (
-        ({"invitation": str(false)}, "does not show the ledger that you were invited to"),
+        ({"invitation": str(false)}, "could not prove that it belongs to the ledger"),
         ({"invitation": agency.invitation[:-3]}, "not a whole invitation"),
-        ({"again": "another horse"}, "not the same"),
+        ({"again": "another horse"}, "do not match"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": ""}, "does not name your school"),
         (
@@ -93,11 +93,11 @@ def test_a_forgotten_passphrase_puts_the_folder_aside(agency: Agency, tmp_path: 
     """The clerk confirms in words. The folder is kept, and the next start begins anew."""
     clerk = clerk_of(agency, tmp_path / "home")
     office = OfficeClient(clerk.home)
-    office.follow("Forgotten? What to do")
+    office.follow("Forgotten your passphrase?")
     button = "Archive the old folder, and quit pledger"
     assert "the names of all your pupils" in office.text
     assert "Nothing was done" in office.press(button, words="yes")
-    assert "pledger has ended" in office.press(button, words=" Archive the folder ")
+    assert "pledger has been closed" in office.press(button, words=" Archive the folder ")
     office.close()
     [kept] = tmp_path.glob("home.lost-*")
     assert (kept / "staff.key").exists()

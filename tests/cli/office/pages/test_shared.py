@@ -47,7 +47,7 @@ def test_a_number_shows_marks_attendance_and_awards_until_the_family_ends_it(
     with unlocked_office(parties.sport.home) as office:
         wait_for(lambda: QUERIES.read(parties.sport.store)[0].ended, "the office to hear of the end")
         assert "VSOSH" not in show(office, number)
-        office.press("My notes are destroyed")
+        office.press("I have destroyed my notes")
     assert [share["keeping"] for share in parties.slip.ask("see")["shares"]] == [[]]
     assert QUERIES.read(parties.sport.store) == []
 

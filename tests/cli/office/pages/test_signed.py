@@ -33,16 +33,16 @@ def test_waiting_entries_are_shown_and_sent_by_a_button(
     clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
     assert (
-        "These lists will be sent when the server" in office.text
+        "These lists will be sent as soon as the server" in office.text
         and "clerk-roster.csv, 6 records" in office.text
     )
     said = office.press("Send now")
-    assert "6 records wait" in said and "no answer from" in said and clerk.states() == ["waiting"]
+    assert "6 records are waiting" in said and "no answer from" in said and clerk.states() == ["waiting"]
     go_online(clerk, nodes)
     office.get("signed")
-    assert "6 records are at the server now" in office.press("Send now")
+    assert "6 records have been sent to the server" in office.press("Send now")
     assert "recorded" in office.get("signed") and clerk.states() == ["accepted"]
-    assert "everything is sent" in office.get("classes")
+    assert "everything has been sent" in office.get("classes")
     assert clerk.ask("outbox", "send")["recorded"] == 0
 
 
@@ -54,14 +54,14 @@ def test_a_refusal_advises_to_ask_the_registrar_and_names_no_command(
     said = office.get("classes")
     assert "Ask the registrar" in said and "pledger " not in said
     grant(clerk.agency, "clerk")
-    assert "6 records are at the server now" in office.press("Send again")
+    assert "6 records have been sent to the server" in office.press("Send again")
 
 
 def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) -> None:
     office.get("signed")
-    assert "Discard this?" in office.press("Discard")
+    assert "Discard these records?" in office.press("Discard")
     assert len(clerk.entries()) == 1
-    assert "Nothing was signed" in office.press("Discard")
+    assert "Nothing has been signed" in office.press("Discard")
     assert clerk.entries() == [] and not clerk.settled().pupils
 
 
@@ -75,7 +75,7 @@ def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
     monkeypatch.setattr(sender, "GRANTED_S", 2.0)
     nodes.serve(clerk.agency)
     office = unlocked_office(clerk.home)
-    wait_for(lambda: "Your key has no rights at present" in office.get("classes"), "the page to say so")
+    wait_for(lambda: "Your key currently has no rights" in office.get("classes"), "the page to say so")
     assert clerk.states() == ["waiting"]
     assert "Your key has no rights yet" in office.press("Send now")
     assert clerk.states() == ["refused"]
@@ -114,7 +114,7 @@ def test_waiting_entries_are_sent_automatically_even_after_a_fault(
         assert clerk.states() == ["waiting"]
         office.press("Open", passphrase=PASSPHRASE)
         wait_for(lambda: clerk.states() == ["accepted"], "the outbox")
-        wait_for(lambda: "everything is sent" in office.get("classes"), "the page to say so")
+        wait_for(lambda: "everything has been sent" in office.get("classes"), "the page to say so")
 
 
 def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
@@ -122,7 +122,7 @@ def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClie
         office.is_patient = False
         office.press("Send now")
         office.press("Lock")
-        assert "These lists will be sent when the server" in office.press("Open", passphrase=PASSPHRASE)
+        assert "These lists will be sent as soon as the server" in office.press("Open", passphrase=PASSPHRASE)
 
 
 def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
@@ -143,7 +143,7 @@ def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeCli
         assert "Continue without the server" in office.press("Send now")
         office.is_patient = True
         said = office.press("Continue without the server")
-    assert "You chose to work offline" in said and "6 records wait" in said
+    assert "You chose to work offline" in said and "6 records are waiting" in said
     assert clerk.states() == ["waiting"]
 
 
@@ -175,7 +175,7 @@ def terms(clerk: Clerk) -> list[tuple[str, str]]:
 def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) -> None:
     text = open_list(office, "clerk-marks.csv")
     assert "quarter 1" in text and "Сказкина Алёна 5" in text
-    text = office.press("Correct all 2", **{"field-term": "q2"})
+    text = office.press("Correct all 2 records", **{"field-term": "q2"})
     assert "Сказкина Алёна: Term quarter 1 quarter 2" in text
     assert terms(marks) == [("q1", "4"), ("q1", "5")], "nothing is signed yet"
     assert "Recorded." in office.press("Sign")
@@ -186,7 +186,7 @@ def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) ->
 def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient) -> None:
     """The type of result follows from the term."""
     open_list(office, "clerk-marks.csv")
-    office.press("Correct all 2", **{"field-term": "year"})
+    office.press("Correct all 2 records", **{"field-term": "year"})
     assert "Recorded." in office.press("Sign")
     assert terms(marks) == [("year", "4"), ("year", "5")]
 
@@ -194,8 +194,8 @@ def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient
 def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office: OfficeClient) -> None:
     marks.type("import", marks.file("right.csv", RESULTS.replace("q1", "q2")), "--yes")
     open_list(office, "clerk-marks.csv")
-    text = office.press("Correct all 2", **{"field-term": "q2"})
-    assert "take this list back" in text and "(2 records)" in text
+    text = office.press("Correct all 2 records", **{"field-term": "q2"})
+    assert "withdraw this list" in text and "(2 records)" in text
     assert "Sign" not in office.buttons
     assert terms(marks) == [("q1", "4"), ("q1", "5"), ("q2", "4"), ("q2", "5")]
 
@@ -207,11 +207,14 @@ def test_a_whole_list_is_taken_back_with_its_corrections(marks: Clerk, office: O
     say_what_is_wrong(office, "4", "value", value="3")
     assert "Recorded." in office.press("Sign")
     open_list(office, "clerk-marks.csv")
-    text = office.follow("Take all 2 back")
-    assert "2 pupils lose these records: Алгебра (2)" in text and "1 record was corrected later" in text
+    text = office.follow("Withdraw the list")
+    assert (
+        "These records of 2 children will be withdrawn: Алгебра (2)" in text
+        and "1 record has been corrected since" in text
+    )
     assert terms(marks) == [("q1", "3"), ("q1", "5")], "one press changes nothing"
-    assert "The list is taken back." in office.press("Take all 2 back")
+    assert "The list has been withdrawn." in office.press("Withdraw the list")
     assert terms(marks) == []
-    assert "Take all" not in open_list(office, "clerk-marks.csv")
+    assert "Withdraw the list" not in open_list(office, "clerk-marks.csv")
     marks.type("import", marks.file("marks.csv", RESULTS), "--yes", "--again")
     assert terms(marks) == [("q1", "4"), ("q1", "5")]

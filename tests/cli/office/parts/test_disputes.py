@@ -20,7 +20,7 @@ from tests.support.office_client import OfficeClient, unlocked_office
 pytestmark = pytest.mark.slow
 
 TODAY = datetime.now(UTC).date()
-SAID = "The family says: 4 is right, not 5."
+SAID = "The family says that the mark should be 4, not 5."
 
 
 @pytest.fixture(autouse=True)
@@ -58,7 +58,7 @@ def test_a_correction_to_the_named_value_closes_an_objection(
 ) -> None:
     assert SAID in office.get("classes")
     assert SAID in office.follow("Show")
-    office.press("Correct it: 4")
+    office.press("Correct it to 4")
     assert "Recorded." in office.press("Sign")
     assert mark(slip)["disputed"] == 0
     clerk.type("outbox", "send")
@@ -73,7 +73,7 @@ def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClie
     office.press("Sign")
     assert mark(slip)["disputed"] == 1
     clerk.type("outbox", "send")
-    assert "The family says: 4 is right, not 3." in office.get("classes")
+    assert "The family says that the mark should be 4, not 3." in office.get("classes")
     [act] = [record["record"] for record in slip.ask("see")["records"] if record["kind"] == "objection"]
     slip.ask("withdraw", {"record": act})
     assert mark(slip)["disputed"] == 0
@@ -85,14 +85,14 @@ def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient,
     """The objection still stands, but the office is not asked again."""
     office.get("classes")
     office.follow("Show")
-    office.press("It is right: 5")
+    office.press("Reply that 5 is correct")
     assert "Recorded." in office.press("Sign")
     seen = mark(slip)
     assert (seen["disputed"], seen["answered_on"]) == (1, TODAY.isoformat())
     assert "The family says" not in office.get("classes")
     clerk.type("outbox", "send")
     office.press("Find", typed="Сказкина")
-    assert f"{SAID} The school answered on" in office.text
+    assert f"{SAID} Reply sent on" in office.text
 
 
 def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> None:
@@ -144,7 +144,7 @@ def test_erased_marks_are_hidden_in_the_office_and_not_called_missing(clerk: Cle
     client.press("Find", typed="Сказкина")
     assert "Алгебра" not in client.text
     client.follow("Class 7а")
-    assert "Алгебра" in client.text and "a mark is missing" not in client.text
+    assert "Алгебра" in client.text and "missing mark: click it" not in client.text
     client.close()
 
 
@@ -156,7 +156,7 @@ def test_a_page_that_is_older_than_the_end_of_an_objection_asks_again(
     [act] = [record["record"] for record in slip.ask("see")["records"] if record["kind"] == "objection"]
     slip.ask("withdraw", {"record": act})
     clerk.type("outbox", "send")
-    office.press("Correct it: 4")
+    office.press("Correct it to 4")
     assert office.status == 200 and any("wrong" in form.names for form in office.page.forms)
 
 
@@ -188,7 +188,7 @@ def test_a_family_asks_to_have_one_record_removed_and_the_office_takes_it_back(c
     with unlocked_office(clerk.home) as office:
         office.get("classes")
         office.follow("Show")
-        office.press("Take this record back")
+        office.press("Withdraw this record")
         office.press("Sign")
     [award] = [shown for shown in slip.ask("see")["records"] if shown["kind"] == "contest_award"]
     assert award["state"] == "withdrawn"

@@ -91,7 +91,7 @@ def test_the_half_with_the_code_is_complete_in_itself() -> None:
         "<img",
     ):
         assert text in kept
-    assert "Никому не сообщайте эти 16 цифр · Tell these 16 digits to nobody" in kept
+    assert "Никому не сообщайте эти 16 цифр · Never tell anyone these 16 digits" in kept
 
 
 def test_no_value_becomes_part_of_the_page() -> None:

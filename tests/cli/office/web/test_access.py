@@ -25,7 +25,7 @@ from tests.support.office_client import OfficeClient
 from tests.support.source_texts import ROOT
 from tests.support.staff_workspace import PASSPHRASE, connected
 
-BARRED = "Open it by its icon"
+BARRED = "Start pledger from its icon"
 NOBODY = 65534
 
 
@@ -221,7 +221,7 @@ def test_pages_are_not_cached_and_load_nothing_foreign(office: OfficeClient) -> 
 
 def test_the_requested_page_opens_after_the_right_passphrase(office: OfficeClient) -> None:
     office.get("classes")
-    assert "Your passphrase" in office.press("Open", passphrase="wrong horse battery")
+    assert "Enter your passphrase" in office.press("Open", passphrase="wrong horse battery")
     assert "Check capital letters" in office.text
     assert "staff.key" not in office.text
     assert "Passphrase" in office._go("GET", office.url), "a browser opens its tabs again"

@@ -23,7 +23,7 @@ from tests.support.office_pages import AWARD, TIHON, new_record
 from tests.support.staff_workspace import PASSPHRASE, connected
 
 DOWNLOAD = "Everything, for Excel (XLSX)"
-NOTHING_DONE = "so nothing was done"
+NOTHING_DONE = "Nothing was done, because pledger was locked"
 OWN_CODE = "7K2M-Q0ZD-41XB-N8RT-W5HE"
 
 
@@ -59,14 +59,14 @@ def test_every_other_page_asks_for_the_passphrase(office: OfficeClient) -> None:
     office.lock()
     for route in run.ROUTES:
         if route.method == "GET" and not route.is_free:
-            assert "Your passphrase opens" in office.get(re.sub("[{}]", "", route.path)), route.path
+            assert "Enter your passphrase to unlock" in office.get(re.sub("[{}]", "", route.path)), route.path
 
 
 def test_a_form_of_a_visitor_is_shown_before_it_is_done(office: OfficeClient) -> None:
     """Otherwise the clerk's passphrase would give all records to the visitor's key."""
     office.get("colleagues")
     office.lock()
-    assert "Your input is kept" in office.press("Add", name="a visitor", code=OWN_CODE)
+    assert "What you typed has been kept" in office.press("Add", name="a visitor", code=OWN_CODE)
     assert "passphrase is wrong" in office.press("Open", passphrase="a guess of the visitor")
     assert NOTHING_DONE in office.press("Open", passphrase=PASSPHRASE)
     assert OWN_CODE in office.html
@@ -99,7 +99,7 @@ def test_a_file_that_was_sent_too_late_is_chosen_again(office: OfficeClient) -> 
     office.get("import")
     office.lock()
     office.press("Next", files={"file": ("marks.csv", b"a;b\n1;2\n")})
-    assert "Choose again: marks.csv" in office.press("Open", passphrase=PASSPHRASE)
+    assert "Choose these files again: marks.csv" in office.press("Open", passphrase=PASSPHRASE)
 
 
 def test_a_page_from_before_the_lock_does_nothing_after_it(office: OfficeClient, tab: OfficeClient) -> None:
@@ -117,7 +117,7 @@ def test_every_tab_locks(office: OfficeClient, tab: OfficeClient) -> None:
     for _ in range(2):
         tab.html, tab.url = page
         tab.press("Lock")
-        assert "Your passphrase opens" in office.get("classes")
+        assert "Enter your passphrase to unlock" in office.get("classes")
         office.press("Open", passphrase=PASSPHRASE)
 
 
@@ -177,7 +177,7 @@ def test_a_closed_browser_locks_the_office(
     if has_script:
         office._go("GET", office.at("session"))
     pass_by(monkeypatch, minutes=4)
-    assert ("Your passphrase opens" in office.get("classes")) == has_script
+    assert ("Enter your passphrase to unlock" in office.get("classes")) == has_script
 
 
 @pytest.mark.parametrize("is_form", [False, True])
@@ -191,7 +191,7 @@ def test_the_first_request_after_a_night_s_sleep_finds_the_office_locked(
     pass_by(monkeypatch, minutes=600)
     said = office.press(DOWNLOAD) if is_form else office.get("classes")
     asked.set()
-    assert ("Your passphrase opens" in said, office.saved) == (True, b"")
+    assert ("Enter your passphrase to unlock" in said, office.saved) == (True, b"")
 
 
 def test_a_page_that_is_ready_only_after_the_lock_is_not_shown(
@@ -208,7 +208,7 @@ def test_a_page_that_is_ready_only_after_the_lock_is_not_shown(
     connected(tmp_path / "home", World())
     office = unlocked_office(tmp_path / "home")
     tab = OfficeClient(address=office.at("classes"), of=office)
-    assert "Your passphrase opens" in office.get("slow")
+    assert "Enter your passphrase to unlock" in office.get("slow")
     tab.close()
     office.close()
 
@@ -224,7 +224,7 @@ def test_locking_during_the_check_of_a_passphrase_leaves_the_office_locked(
         return check(workspace, passphrase)
 
     monkeypatch.setattr(WorkspaceFolder, "unlock", unlock)
-    assert "Your passphrase opens" in office.press("Open", passphrase=PASSPHRASE)
+    assert "Enter your passphrase to unlock" in office.press("Open", passphrase=PASSPHRASE)
 
 
 def test_the_browser_keeps_no_passphrase_to_send_again(office: OfficeClient) -> None:

@@ -273,14 +273,14 @@ def test_the_open_office_saves_a_backup_and_leads_back_from_damage(clerk: Clerk,
     with unlocked_office(clerk.home) as office:
         office.get("backup")
         for relative in ("", "tests", "~nobody-of-this-name"):
-            assert "the whole path" in office.press("Save a backup", folder=relative)
+            assert "the full path" in office.press("Save a backup", folder=relative)
         assert "The backup is saved" in office.press("Save a backup", folder=f'"{stick}"')
         assert "Last backup" in office.text
         with clerk.workspace.locked(patience_s=30):
             clerk.workspace.database_path.write_bytes(b"")
         assert "workspace.db is damaged" in office.get("classes")
-        office.follow("Put a backup back")
-        assert "Pupils: 3" in office.press("Put it back", backup=str(stick))
+        office.follow("Restore a backup")
+        assert "Pupils: 3" in office.press("Restore", backup=str(stick))
         assert "7а" in office.get("classes")
 
 
@@ -288,9 +288,9 @@ def test_a_new_computer_s_office_opens_with_a_backup(clerk: Clerk, stick: Path) 
     back_up(clerk, stick)
     with OfficeClient(clerk.home.with_name("new")) as office:
         office.get("first")
-        office.follow("Put a backup back")
-        assert "is wrong" in office.press("Put it back", backup=str(stick), passphrase="another phrase")
-        assert "Pupils: 3" in office.press("Put it back", backup=str(stick), passphrase=PASSPHRASE)
+        office.follow("Restore a backup")
+        assert "is wrong" in office.press("Restore", backup=str(stick), passphrase="another phrase")
+        assert "Pupils: 3" in office.press("Restore", backup=str(stick), passphrase=PASSPHRASE)
         assert "7а" in office.get("classes")
 
 

@@ -168,7 +168,7 @@ def test_a_teachers_pages_offer_only_marks(clerk: Clerk, teacher: Clerk) -> None
     exchange(clerk, teacher)
     with unlocked_office(teacher.home) as office:
         office.get("settings")
-        office.press("Who has a right to this school's records, and until when")
+        office.press("Who has access to our records, and until when")
         assert "Slips for families" not in office.get("classes")
         assert {"Add a pupil", "The new school year"}.isdisjoint(office.page.links)
         assert "Add marks" in open_class(office) and "Add an achievement" not in office.text

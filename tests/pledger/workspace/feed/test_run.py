@@ -245,12 +245,12 @@ def test_ten_nights_of_a_real_moodle(school: School) -> None:
     for broken in ("empty.csv", "error.json", "no-such-file.csv"):
         school.run(NIGHTS / broken, "--reading", reading, code=6)
     with unlocked_office(school.clerk.home) as office:
-        assert "Nothing has come from the journal «moodle»" in office.get("classes")
+        assert "Nothing has been received from the electronic journal «moodle»" in office.get("classes")
         page = office.follow("The school's journal")
         assert "Глеб Новиков" in page and "M-004 is Небывалов Тихон" in page and "История" in page
         office.fill("Сказкин Иван, 7м")
         assert "История" not in office.press("Withdraw the ticked records")
-        assert "Nothing from the journal waits" in office.press("Leave all as they are")
+        assert "Nothing from the electronic journal needs" in office.press("Leave all unchanged")
     assert school.value("M-002", "История") == ""
     rename(school.clerk, "M-004", "Отчимов Тихон")
     assert night("night7.csv") == (1, 0, {})
@@ -318,7 +318,7 @@ def test_many_corrections_wait_for_a_person(school: School) -> None:
     )
     with unlocked_office(school.clerk.home) as office:
         office.get("journal")
-        office.press("Let the journal correct all")
+        office.press("Accept all corrections")
     assert outcome(school.lines([*rows(4, "3"), *physics])) == (30, 4, {})
     assert outcome(school.lines([*rows(30, "2"), *physics], "--corrections", "30")) == (0, 30, {})
 

@@ -40,10 +40,10 @@ def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_st
         own = office.url.split("/", 4)[-1]
         assert "Сказкина" in office.follow("5") and office.status == 200
         office.get(f"{own}/stays")
-        assert "Алгебра" not in office.press("This is another child")
-        office.follow("Find the earlier stay")
-        [_, earlier] = office.page.labels["Which of the pupils who have left is this child?"].options.values()
-        assert "Алгебра 5" in office.press("Join the two stays", earlier=earlier)
+        assert "Алгебра" not in office.press("This is a different child")
+        office.follow("Find the earlier enrolment")
+        [_, earlier] = office.page.labels["Which of these leavers is the same child?"].options.values()
+        assert "Алгебра 5" in office.press("Link the two enrolments", earlier=earlier)
     assert len(clerk.entries()) == signed
 
 
