@@ -1,1 +1,1 @@
-"""A module for each task of a clerk."""
+"""The office's pages, with one module for each task of a clerk."""

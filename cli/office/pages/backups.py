@@ -1,7 +1,7 @@
-"""Saves a backup of the workspace, and puts a backup back: after damage, or on a new computer.
+"""Saves a backup of the workspace, and restores a backup after damage or on a new computer.
 
 The user types a folder, and neither downloads nor uploads a file, because a backup can be larger than the
-memory that the office should use. These pages work also when the database is damaged.
+memory that the office should use. These pages also work when the database is damaged.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ routes = Routes()
 
 @routes.get("backup", needs_node=False)
 def show_backup(office: Office, request: PageRequest) -> Answer:
-    """Show the forms that save a backup and put a backup back."""
+    """Show the forms that save and restore a backup."""
     return _page(office)
 
 
@@ -50,7 +50,7 @@ def save(office: Office, request: PageRequest) -> Job:
 
 @routes.post("backup/fetch")
 def fetch_again(office: Office, request: PageRequest) -> Job:
-    """Compare all pupils' records with the node. The sender goes on after the first round."""
+    """Start downloading the records that this computer lacks. `OutboxSender` fetches the later batches."""
     session = yield say("Fetching pupils' records")
     queue_pupils(session, session.settled.all_pseudonyms())
     if error := catch_up(session, "records").recovery_error:
@@ -73,21 +73,20 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
 
 
 @routes.post("backup/back", needs_node=False)
-def put_back(office: Office, request: PageRequest) -> Answer:
-    """Put back the typed backup. On a computer without a key the office opens with the backup's
-    passphrase."""
+def restore(office: Office, request: PageRequest) -> Answer:
+    """Restore the backup at the typed path. On a computer without a key, also unlock the office with the
+    backup's passphrase."""
     signer = office.signer
     passphrase = next(iter(request.texts("passphrase")), "")
 
     def own_key() -> SigningKey:
-        """Return the key of the open office. A visitor must not change a workspace that has appeared
-        since."""
+        """Return the unlocked staff key. Raise `Undone` if there is none: a user without the passphrase must
+        not change a workspace that was created in the meantime."""
         if signer is None:
             raise Undone("this computer already has a key: enter your passphrase first")
         return signer
 
     def do(shown: Work) -> Answer:
-        """Unpack the backup, ask the node, and show the result of the restore."""
         restorer = Restorer(
             home=office.home,
             screen=shown,
@@ -107,7 +106,7 @@ def put_back(office: Office, request: PageRequest) -> Answer:
 
     if signer is None:
         return GoTo(f"check/{office.visitors.begin(say('Restoring the backup'), do).number}")
-    office.worker.cancel_background()
+    office.worker.cancel_silent()
     return GoTo(f"apart/{office.apart.begin(say('Restoring the backup'), do).number}")
 
 
@@ -119,7 +118,7 @@ def _describe(error: LedgerError) -> ErrorMessage:
 def _page(office: Office, *, lines: Sequence[str] = (), error: ErrorMessage | None = None) -> Page:
     workspace, signer, last = office.workspace, office.signer, tuple[str, ...]()
     if workspace and signer:
-        with suppress(DamagedWorkspace):  # this page is the way back
+        with suppress(DamagedWorkspace):  # this page must work, so that the user can restore
             last = LAST_BACKUP.read(SealedStore(workspace.database_path, signer))
     folder, day = last or ("", "")
     return page(
@@ -133,4 +132,4 @@ def _page(office: Office, *, lines: Sequence[str] = (), error: ErrorMessage | No
 
 
 routes.get("first/backup", is_free=True)(only_without_key(show_backup))
-routes.post("first/backup", is_free=True)(only_without_key(put_back))
+routes.post("first/backup", is_free=True)(only_without_key(restore))

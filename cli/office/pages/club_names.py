@@ -23,7 +23,8 @@ routes = Routes()
 
 @routes.form("pupils/{pupil}/club", pupil_in, task="give_names")
 def save_name(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Ask which club is meant, then save a file for it. The name of the file names no pupil."""
+    """Ask for a club's check code, then save an encrypted file with one pupil's name for that club. The file
+    name does not identify the pupil."""
     if not pupil.is_here:
         return NOT_OFFERED
     title, sender = say("Give the name to a club"), sender_code(office.view().own_key)

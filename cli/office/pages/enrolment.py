@@ -18,7 +18,7 @@ from cli.office.pages.pupils import (
     pupil_in,
     pupil_page,
 )
-from cli.office.pages.records import other_pupils, shown_of
+from cli.office.pages.records import other_pupils, signing_texts
 from cli.office.pages.signing import SigningTexts, propose, propose_draft, refusal_text, refuse
 from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.render import day, word
@@ -169,7 +169,8 @@ def _new_pupil_form(
 
 @routes.form("pupils/{pupil}/twice", pupil_in, task="join_pupils")
 def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Ask for the second local id of a child who was enrolled twice, then propose the record that says so."""
+    """Ask for the other number of a child who was enrolled twice, then show the record that links both
+    numbers for signing."""
     view, title = office.view(), say("Enrolled twice")
     other = pupil_at(view, request.text("other"))
     if other is None:
@@ -177,12 +178,12 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     session = yield say("Contacting the server")
     draft = draft_same_child(session, pupil, other)
     rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
-    return propose_draft(office, session, shown_of(pupil, title), draft, rows=rows)
+    return propose_draft(office, session, signing_texts(pupil, title), draft, rows=rows)
 
 
 @routes.form("pupils/{pupil}/stays", pupil_in, task="move")
 def change_stays(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Show a pupil's earlier stays at the school, and join or separate one of them."""
+    """Show a returning pupil's earlier enrolments, or link or unlink the chosen enrolment."""
     view = office.view()
     earlier, wrong = pupil_at(view, request.text("earlier")), pupil_at(view, request.text("separate"))
     if earlier is not None:
@@ -218,12 +219,12 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     needs_slip = name != current.name and bool(current.slip) and office.offers("act_for_family", pupil)
     number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else current.second_number
     if fault := second_number_fault(by_number(session.register.pupils.values()), current, number):
-        return refuse(shown_of(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
+        return refuse(signing_texts(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
     if (changed := replace(current.with_second_number(number), name=name)) != current:
         session.store_names(changed)
     if to_class not in ("", pupil.class_name):
         advice = say("The family's slip still shows the old name. Make a new slip on the child's page.")
-        shown = shown_of(pupil, say("Move to another class"))._replace(done=advice if needs_slip else "")
+        shown = signing_texts(pupil, say("Move to another class"))._replace(done=advice if needs_slip else "")
         level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
         return _propose_move(
             office, session, shown, pupil, Step(to_class, day=request.text("date"), typed_level=level)

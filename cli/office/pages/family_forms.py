@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from cli.office.pages.pupils import NOTHING, pupil_in, pupil_page, rows_about, written_by_hand
-from cli.office.pages.records import shown_of
+from cli.office.pages.records import signing_texts
 from cli.office.pages.signing import propose_wish
 from cli.office.pages.slips import PrintJob
-from cli.office.parts.fields import value_said
+from cli.office.parts.fields import format_value
 from cli.office.parts.printouts import PrintedSheet, blank_form, wish_sheet
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
 from cli.office.web.render import day
@@ -51,9 +51,9 @@ _TITLES = {
     "dispute": Sentence("A record is wrong"),
     "withdraw": Sentence("Withdraw an earlier request"),
 }
-"""Wish to the title of its form."""
-_UNTOLD = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
-"""Fields of an act that the page leaves out or shows in another column."""
+"""The title of the form for each type of request."""
+_HIDDEN_FIELDS = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
+"""Fields of a family's request that its one-line summary leaves out."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,7 +102,7 @@ def _request_text(act: Mapping[str, Any], view: WorkspaceView, pupil: Pupil) -> 
     about = [
         line for signed, _, line in rows_about(view, pupil) if signed.record.hash == _target_record(fields)
     ]
-    values = [value_said(name, fields) for name in fields if name not in _UNTOLD]
+    values = [format_value(name, fields) for name in fields if name not in _HIDDEN_FIELDS]
     return ", ".join(filter(None, [*about, *values]))
 
 
@@ -129,7 +129,6 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     signed = {"scan": scan.sha256, "signed_on": request.text("signed_on"), "slip": slip}
 
     def write(session: Session) -> GoTo:
-        """Send the wish to the node, and print the page for the family."""
         made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
         return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
@@ -137,7 +136,7 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     rows = [(title, "", about) if about else (say("The family's request"), "", translated(sentences[0]))]
     if slip:
         rows.append((say("Signed by"), "", translated(describe_signer(slip))))
-    return propose_wish(office, shown_of(pupil, title), write, rows)
+    return propose_wish(office, signing_texts(pupil, title), write, rows)
 
 
 def _record_in(
@@ -176,7 +175,6 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
 
 
 def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
-    """Return the page with the form for a family's request of the type ``name``."""
     view, today = office.view(), office.today
     others = sorted({*view.workspace.rosters()[-1].agencies} - {view.workspace.settings.agency})
     return pupil_page(

@@ -1,4 +1,5 @@
-"""Lists the open cases of the feeds from the school's journal, and takes the clerk's decisions."""
+"""Lists the rows from the school's electronic journal that a feed could not sign, and applies the clerk's
+decisions."""
 
 from __future__ import annotations
 
@@ -22,9 +23,9 @@ from pledger.workspace.store.feed_cases import CaseReason, FeedCase, received_li
 
 routes = Routes()
 SHOWN_MAX = 500
-"""Most cases of one reason on the page. The next cases appear when these are decided."""
+"""Maximum number of cases shown for each reason. The rest appear when these have been decided."""
 SILENT_MS = 3 * 86_400_000
-"""Time without a run after which the first page warns. A long weekend passes without a warning."""
+"""Time without a feed run after which the home page warns. It is long enough for a long weekend."""
 
 _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
     "held": (
@@ -61,12 +62,13 @@ _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
         "",
     ),
 }
-"""For each reason: the heading, and the button by which the ledger follows the journal."""
+"""For each reason: the heading, and the label of the button that changes the ledger to match the journal."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownFeedCase:
-    """A case in words. Pupil and record come from this computer's data, not from the feed."""
+    """The texts shown for a row that needs a decision. Pupil and record come from this computer's data, not
+    from the feed."""
 
     name: str
     source: str
@@ -77,7 +79,7 @@ class ShownFeedCase:
 
 
 def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
-    """Put a case into words; None for a missing record that this computer lacks or hides."""
+    """Return the texts for a case; None if it is about a missing record that this computer lacks or hides."""
     pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
@@ -106,7 +108,8 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
 
 
 def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the number of open cases, and each source that fails or is silent with its last good run."""
+    """Return the number of open cases, and each failing or silent feed source with the time of its last
+    successful run."""
     now_ms = int(office.now().timestamp() * 1000)
     lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]
     return {
@@ -144,7 +147,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
 
 @routes.post("journal/decide")
 def decide(office: Office, request: PageRequest) -> Job:
-    """Let the ledger follow the journal in the ticked cases, or leave the ledger unchanged."""
+    """Change the ledger to match the electronic journal in the chosen cases, or dismiss these cases."""
     choice, _, which = request.text("do").partition(":")
     names = request.text("listed").split() if which.startswith("all") else request.texts("case")
     if not names:

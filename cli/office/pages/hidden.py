@@ -1,4 +1,5 @@
-"""Lists the records that the node calls destroyed without proof, and takes a person's decision on them."""
+"""Lists the records that the node claims to have destroyed without proof of a request, and lets the user keep
+or destroy the local copies."""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ routes = Routes()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownCase:
-    """A case in words. The content of its records is not shown."""
+    """A table row about one pupil's hidden records. It has their kinds and counts, but not their content."""
 
     case: Case
     pupil: str
@@ -33,7 +34,7 @@ class ShownCase:
 
 
 def _shown(view: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
-    """Put cases into words, sorted by class and name."""
+    """Return a table row for each case, sorted by class and name, with the kept cases last."""
     pupils = {pupil.pseudonym: pupil for pupil in (*view.register.withdrawn, *view.register.pupils.values())}
     shown = [
         ShownCase(
@@ -52,14 +53,14 @@ def _shown(view: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
 
 @routes.get("hidden")
 def show_cases(office: Office, _: PageRequest) -> Answer:
-    """Show all cases, each with a box to tick."""
+    """Show the pupils whose records are hidden pending a decision or were kept, each with a checkbox."""
     view = office.view()
     return page("hidden.html", cases=_shown(view, view.cases), is_asked=False)
 
 
 @routes.post("hidden/decide")
 def decide(office: Office, request: PageRequest) -> Job:
-    """Keep the records of the chosen cases, or destroy them after a second question."""
+    """Keep the chosen hidden records, or destroy them after the user has confirmed."""
     choice = request.text("do")
     names = request.text("listed").split() if choice == "keep_all" else request.texts("case")
     if not names:

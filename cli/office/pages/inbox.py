@@ -41,7 +41,7 @@ PAGE = "inbox"
 
 @routes.get(PAGE)
 def show_inbox(office: Office, request: PageRequest) -> Job:
-    """Fetch the proposals that wait, and list them."""
+    """Fetch the families' pending proposals from the node, and list them."""
     session = yield say("Contacting the server")
     inbox = fetch_inbox(session)
     muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
@@ -58,7 +58,7 @@ def show_inbox(office: Office, request: PageRequest) -> Job:
 
 
 def _typed_day(text: str) -> str:
-    """Return a day that a family has typed in the usual form, or as it is if it is no day."""
+    """Format a date that a family has typed; return the text unchanged if it is not a valid date."""
     try:
         return day(datetime.date.fromisoformat(text))
     except ValueError:
@@ -84,7 +84,8 @@ def show_photo(office: Office, request: PageRequest, received: ReceivedProposal)
 
 @routes.form(PAGE + "/{inbox}/{place}", _proposal_in)
 def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Show a proposal in the form for an achievement. After the clerk's tick, check the record."""
+    """Show a proposal in the form for an achievement. Once the clerk has confirmed seeing the original, show
+    the record for signing."""
     kind, typed, path = request.text("kind"), typed_in(request), _path_in(request)
     if kind not in _offered_kinds(office) or received.pupil is None:
         return _review_page(office, request, received, received.kind, received.typed)
@@ -156,7 +157,7 @@ def _review_page(
 def _sign(
     received: ReceivedProposal, pupil: Pupil, session: Session, sign: Callable[[Session], SubmitResult]
 ) -> GoTo:
-    """Sign a proposal, and say whether its family knows."""
+    """Sign a proposed achievement, and redirect with a message on whether the family was notified."""
     result, answer = sign_proposal(session, received, sign)
     if result.is_refused or result.waiting:
         return GoTo("signed", result_message(result, ""))
@@ -178,7 +179,7 @@ def _sign(
 
 @routes.post(PAGE + "/{inbox}/{place}/recorded", _proposal_in)
 def answer_recorded(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Tell the family that a proposal which was signed earlier is recorded."""
+    """Notify the family that their proposal is recorded, if it was signed earlier but not answered."""
     session = yield say("Contacting the server")
     tell_recorded(session, received)
     return GoTo(PAGE, Message(say("Recorded. The family will see the achievement on their page.")))
@@ -186,7 +187,7 @@ def answer_recorded(office: Office, request: PageRequest, received: ReceivedProp
 
 @routes.post(PAGE + "/{inbox}/{place}/decline", _proposal_in)
 def decline_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Tell the family why a proposal is not recorded."""
+    """Decline a proposal, and send the family the chosen reason."""
     reason = next((reason for reason in REASONS if reason == request.text("why")), None)
     if reason is None:
         raise Usage("choose a reason, so that the family knows what to do")
@@ -197,7 +198,7 @@ def decline_proposal(office: Office, request: PageRequest, received: ReceivedPro
 
 @routes.post(PAGE + "/{inbox}/{place}/mute", _proposal_in)
 def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Take no more proposals from the slip that has sent this one."""
+    """Block further proposals from the slip with which this proposal was sent."""
     session = yield say("Contacting the server")
     set_muted(session, received.sent.pseudonym, received.sent.slip, is_muted=True)
     return GoTo(
@@ -210,7 +211,7 @@ def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) 
 
 @routes.post("unmute/{inbox}")
 def unmute_slip(office: Office, request: PageRequest) -> Job:
-    """Take proposals from a muted slip again."""
+    """Accept proposals from a muted slip again."""
     inbox, slip = office.kept(request.text("inbox"), Inbox) or Inbox(), request.text("slip")
     pseudonym = next((pupil for pupil, muted in inbox.muted if muted == slip), None)
     if pseudonym is None:
@@ -222,7 +223,7 @@ def unmute_slip(office: Office, request: PageRequest) -> Job:
 
 @routes.get("settings/proposals")
 def show_desk(office: Office, request: PageRequest) -> Job:
-    """Say who receives the school's proposals, and offer to change that."""
+    """Show who receives the families' proposals, with the buttons to change that."""
     session = yield say("Contacting the server")
     fetch_desk(session)
     return page("desk.html", desk=DESK.read(session.store), message=request.message)

@@ -1,4 +1,4 @@
-"""Takes records for many pupils from one form: a column of marks, or an achievement of several pupils."""
+"""Records data for many pupils from one form: a column of marks, or a shared achievement."""
 
 from __future__ import annotations
 
@@ -81,7 +81,8 @@ class MarkColumn:
 
 @routes.post("marks/{class}/{year}", class_of_year_in, task="give_marks")
 def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
-    """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
+    """Show a form for a class's marks in one subject and term. Once it is submitted, show the new and changed
+    marks for signing."""
     column = _column_of(office, request, school_class)
     if column is None:
         return GoTo(f"class/{request.text('class')}")
@@ -205,7 +206,8 @@ def _propose_list(
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
 ) -> Page:
-    """Return the page that proposes typed records, with the doubts and the pupils who have the record."""
+    """Return the signing page for typed records, with any warnings and the pupils who already have the
+    record."""
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
     notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
     records = [*corrections, *(record for _, record in listed.new)]
@@ -220,7 +222,7 @@ def _propose_list(
 
 
 def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
-    """Return each text once, after the names of the pupils concerned."""
+    """Group identical messages: return each message once, prefixed with the names of the pupils concerned."""
     names = dict[str, list[str]]()
     for pupil, text in findings:
         names.setdefault(text, []).append(pupil.name)
@@ -232,7 +234,7 @@ def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
 
 @routes.post("achievement/{class}")
 def choose_kind(office: Office, request: PageRequest) -> Answer:
-    """Lead to the form for an achievement of the chosen kind."""
+    """Redirect to the form for an achievement of the chosen kind."""
     return GoTo(f"achievement/{request.text('class')}/{request.text('kind')}")
 
 

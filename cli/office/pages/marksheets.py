@@ -1,4 +1,4 @@
-"""Takes the marksheets that teachers have returned: any number of files, one page, one signature.
+"""Imports the marksheets that teachers have filled in. Any number of files are previewed and signed together.
 
 The files are kept in memory only. `cli.office.pages.downloads` saves the empty marksheets.
 """
@@ -25,7 +25,7 @@ routes = Routes()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownMarksheets:
-    """The chosen files, and what a page has shown of them."""
+    """The uploaded marksheets, and the preview of them that the user has seen."""
 
     files: Sequence[ImportedFile]
     preview: ReturnedMarksheets
@@ -65,7 +65,7 @@ def correct(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job
 
 @routes.post("returned/sign", _shown_in)
 def sign(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job:
-    """Sign the marks if they are still those on the page. What was left out is shown again."""
+    """Sign the previewed marks, unless they have changed. Show the preview again if any were left out."""
     session = yield say("Signing")
     current = preview_marksheets(session, shown.files)
     if current.plan.drafts != shown.preview.plan.drafts:

@@ -1,4 +1,5 @@
-"""Leads through the change of school years: a draft from June on, then a signature for each step."""
+"""Guides the user into a new school year: a draft is prepared from June, and each step is signed when it is
+due."""
 
 from __future__ import annotations
 
@@ -45,12 +46,13 @@ from pledger.workspace.sync.session import Session
 routes = Routes()
 PAGE = "year"
 STAY = "stay"
-"""The answer that the pupils whom the new class list lacks do not leave."""
+"""The form value which means that the pupils missing from the new class list are not leaving."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClassSteps:
-    """A class in the form: the step of most pupils, and each pupil with a different step or none."""
+    """A class's row in the new-year form: the move or leaving that applies to most pupils, and each pupil's
+    exception, if any."""
 
     name: str
     address: str
@@ -64,7 +66,7 @@ def _draft_of(office: Office, session: Session | None = None) -> YearDraft:
 
 
 def _with_steps(register: Register, draft: YearDraft) -> list[tuple[Pupil, Step]]:
-    """Return the pupils who have a step, by class and name."""
+    """Return the pupils whom the draft moves or lets leave, each with that step, sorted by class and name."""
     pupils = in_order(pupil for pupil in register.pupils.values() if pupil.pseudonym in draft.steps)
     return [(pupil, draft.steps[pupil.pseudonym]) for pupil in pupils]
 
@@ -129,7 +131,7 @@ def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
 
 @routes.post("year", task="new_year")
 def save_draft(office: Office, request: PageRequest) -> Job:
-    """Store the days and the steps in the form. Nothing is signed."""
+    """Save the dates, moves and leavings from the form in the draft. Nothing is signed."""
     session = yield say("Saving the draft")
     draft = _typed_draft(request, session.register, _draft_of(office, session))
     try:
@@ -141,9 +143,10 @@ def save_draft(office: Office, request: PageRequest) -> Job:
 
 
 def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
-    """Return the draft with the values in the form.
+    """Return the draft, updated with the values in the form.
 
-    A pupil whom the form lacks, or has in another class than the class register, keeps the step.
+    A pupil's step stays unchanged if the pupil is missing from the form, or has changed class since it was
+    shown.
     """
     steps = dict(draft.steps)
     for shown in _class_steps(register, draft):
@@ -176,14 +179,14 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
 def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     """Return the step in a row of the form.
 
-    If the row has a class and a way of leaving, the changed field counts. A kindergarten's form has one
-    year of study for all rows.
+    If the row has both a next class and a reason for leaving, the field that the user changed wins. A
+    kindergarten's form has one year of study for all rows.
     """
     class_name, exit_type = clean(request.text(f"to-{address}")), request.text(f"exit-{address}")
     own_day = request.text(f"day-{address}")
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
     if own_day == shown.day and is_leaving != bool(shown.exit_type):
-        own_day = ""  # a first day is no last day
+        own_day = ""  # a date entered as a first day must not become a last day, or vice versa
     if is_leaving:
         return Step(exit_type=exit_type, day=own_day)
     level = clean(request.text(f"level-{address}")) or (class_name and request.text("level"))
@@ -192,7 +195,8 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
 
 @routes.post("year/check", task="new_year")
 def check_step(office: Office, request: PageRequest) -> Job:
-    """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
+    """Show for signing the records that are due in one step of the new year: ``leave``, ``move`` or
+    ``enrol``."""
     name = request.text("step")
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)
@@ -248,7 +252,7 @@ def _propose_steps(
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
     ]
     notes = _doubts(year, [pupil for pupil, _ in pairs])
-    return propose(office, session, shown, plan.records, _then_storing(office, sign), rows, notes)
+    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows, notes)
 
 
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
@@ -305,7 +309,7 @@ def _propose_newcomers(
         for child in enrolment.chosen
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
-    return propose(office, session, shown, plan.records, _then_storing(office, sign), table, notes)
+    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), table, notes)
 
 
 def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
@@ -313,7 +317,7 @@ def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
     return f"{class_name}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
 
 
-def _then_storing(
+def _sign_and_save_draft(
     office: Office, sign: Callable[[Session], SubmitResult]
 ) -> Callable[[Session], SubmitResult]:
     """Return a function that signs, and then stores the remaining steps of the draft."""

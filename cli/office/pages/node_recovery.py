@@ -1,4 +1,4 @@
-"""Shows the pending work after a restore of the node, and lets two of the staff confirm the list of slips."""
+"""Shows what staff must do after the node was restored from a backup, such as confirming the slips."""
 
 from __future__ import annotations
 
@@ -27,11 +27,12 @@ from pledger.workspace.sync.node_recovery import (
 
 routes = Routes()
 DAYS_UNRECORDED = 30
-"""Days for which the first page names the pupils whose forms did not come back after a restore."""
+"""Days for which the home page lists the pupils whose forms could not be recorded again after a restore."""
 
 
 def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Collect for the first page whether the school waits, and the pupils whom the restore concerns."""
+    """Return the home page's warnings after a node restore: whether families' access is still paused, and the
+    pupils with suspended erasures or lost forms."""
     report = LOSS_REPORT.read(view.store)
     told_on = max(report.day, UNRECORDED_ON.read(view.store))
     is_recent = report.waits or day_number(office.now().date()) <= told_on + DAYS_UNRECORDED
@@ -58,7 +59,7 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
 
 @routes.post("restore/slips", task="confirm")
 def show_slips(office: Office, request: PageRequest) -> Job:
-    """Fetch and show the school's slips that the node takes to be in force."""
+    """Fetch and show the school's slips that the restored node considers valid."""
     view = office.view()
     session = yield say("Contacting the server")
     catch_up(session, "receipts")

@@ -1,4 +1,4 @@
-"""Shows the progress of a piece of work, and then the result."""
+"""Shows the progress of a background job, and then its result."""
 
 from __future__ import annotations
 
@@ -35,8 +35,9 @@ def show_progress(office: Office, request: PageRequest) -> Answer:
 
 
 @routes.post("offline")
-def go_on_offline(office: Office, request: PageRequest) -> Answer:
-    """Cancel the requests to the node, so that the work goes on without an answer. Signed entries wait."""
+def continue_offline(office: Office, request: PageRequest) -> Answer:
+    """Cancel the running job's requests to the node, so that it continues offline. Signed entries stay
+    queued."""
     running = office.worker.running
     if running is None:
         return GoTo("classes")

@@ -50,7 +50,7 @@ def show_keys(office: Office, request: PageRequest) -> Job:
     rights = sorted(
         office.fetch_keys(session), key=lambda granted: (granted.unit, granted.role, granted.until)
     )
-    rows = {granted._replace(until=0): granted for granted in rights}.values()  # a renewed right once
+    rows = {granted._replace(until=0): granted for granted in rights}.values()  # list a renewed right once
     own = session.signer.public_key
     schools = sorted({granted.unit for granted in rows if granted.key == own})
     return page("keys.html", rows=[(row, day_of(row.until)) for row in rows], own=own, schools=schools)
@@ -58,6 +58,6 @@ def show_keys(office: Office, request: PageRequest) -> Job:
 
 @routes.post("quit", is_free=True, is_quick=True)
 def quit_program(office: Office, request: PageRequest) -> Answer:
-    """End the program. Entries that the node does not have yet are sent after the next start."""
+    """Quit the program. Entries that have not reached the node are sent after the next start."""
     office.quit()
     return ENDED

@@ -34,7 +34,7 @@ from pledger.workspace.sync.school_name import fetch_missing_name
 
 routes = Routes()
 ASIDE = Sentence("archive the folder")
-"""The words that a user types to put the folder aside. A wrong click alone must not do that."""
+"""The words that a user must type to archive the workspace, so that a stray click cannot do it."""
 
 
 def only_without_key(screen: Screen) -> Screen:
@@ -58,7 +58,6 @@ def make_key(office: Office, request: PageRequest) -> Answer:
         return page("first.html", error=describe_error(error), **typed, status=422)
 
     def do(shown: Work) -> Answer:
-        """Check the node, make the key, and leave the request at the node."""
         try:
             node = checked_node(invitation, shown.cancel)
             workspace = make_joined_workspace(office.home, node, passphrase, unit=unit, is_issuer=is_issuer)
@@ -76,7 +75,7 @@ def make_key(office: Office, request: PageRequest) -> Answer:
 
 @routes.get("first/key", needs_node=False)
 def show_key(office: Office, request: PageRequest) -> Answer:
-    """Show the check code for the registrar, and the form by which a newcomer joins her colleagues."""
+    """Show the check code for the registrar, and the form with which new staff join their colleagues."""
     return _key_page(office)
 
 
@@ -115,7 +114,6 @@ def connect(office: Office, request: PageRequest) -> Answer:
     typed = request.text("url")
 
     def do(shown: Work) -> Answer:
-        """Check the node, and store its address and keys."""
         workspace = open_workspace(office.home)
         try:
             invitation = invitation_for(workspace, _address(typed))
@@ -148,7 +146,7 @@ def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessa
 
 
 @routes.post("lost", is_free=True)
-def begin_anew(office: Office, request: PageRequest) -> Answer:
+def archive_workspace(office: Office, request: PageRequest) -> Answer:
     """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
     if " ".join(request.text("words").casefold().split()) != translated(ASIDE):
         wrong = ErrorMessage(text=say("Nothing was done, because the words you typed do not match."))
@@ -188,7 +186,6 @@ def _address(typed: str) -> str:
 
 
 def _describe_node_error(error: LedgerError) -> ErrorMessage:
-    """Return the error that the page shows if the node could not be checked."""
     if isinstance(error, VerificationError):
         return ErrorMessage(
             text=say(
@@ -201,15 +198,15 @@ def _describe_node_error(error: LedgerError) -> ErrorMessage:
 
 @routes.get("", is_free=True)
 def start(office: Office, request: PageRequest) -> Answer:
-    """Lead from the address of the office to the first page."""
+    """Redirect from the office's root URL to the home page."""
     return GoTo("classes")
 
 
 @routes.post("unlock", is_free=True)
 def unlock(office: Office, request: PageRequest) -> Answer:
-    """Open the office with the passphrase, and lead to the page that the user wanted.
+    """Unlock the office with the passphrase, and redirect to the page that the user wanted.
 
-    After a wrong passphrase that page asks again.
+    After a wrong passphrase, that page asks for the passphrase again.
     """
     try:
         office.unlock(next(iter(request.texts("passphrase")), ""))

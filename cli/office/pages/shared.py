@@ -16,7 +16,8 @@ routes = Routes()
 
 @routes.form("shared")
 def show_shared(office: Office, request: PageRequest) -> Job:
-    """Ask for the family's number and its agency. Then fetch the records, which are not stored."""
+    """Ask for the number that a family gave the school, and for the agency that keeps the records. Then fetch
+    and show the shared records without storing them."""
     number, agency = request.text("digits"), request.text("agency")
     if not (number and agency):
         return _number_form(office, request)
@@ -37,7 +38,7 @@ def show_shared(office: Office, request: PageRequest) -> Job:
 
 @routes.post("shared/destroyed")
 def confirm_destroyed(office: Office, request: PageRequest) -> Job:
-    """Tell a family that has stopped sharing that the notes about its records are destroyed."""
+    """Report to a family that has stopped sharing that the school has destroyed its notes of the records."""
     session = yield say("Contacting the server")
     chosen = [asked for asked in QUERIES.read(session.store) if asked.share == request.text("share")]
     report_destroyed(session, chosen)
@@ -57,7 +58,7 @@ def _number_form(office: Office, request: PageRequest, error: LedgerError | None
 
 
 def _agencies(office: Office) -> dict[str, str]:
-    """Return the title of each agency. An agency that has left the ledger still answers for its records."""
+    """Return each agency's title. Former members are included, because they still serve their records."""
     return {
         agency: roster.titles.get(agency, agency)
         for roster in office.view().workspace.rosters()

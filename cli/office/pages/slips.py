@@ -37,7 +37,7 @@ SORTS = {
     "pupil": ("pupil", "see_only"),
     "of_age": ("pupil", "full"),
 }
-"""Answer in the form to the holder and the scope of a further slip."""
+"""The holder and the scope of an additional slip, for each choice in the form."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +89,7 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 
 @routes.get("pupils/{pupil}/slip/renamed", pupil_in, task="act_for_family")
 def offer_after_renaming(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
-    """Offer a new slip, because a slip vouches for the name that the pupil had at the time of printing."""
+    """Offer a new slip after a pupil was renamed, because a slip certifies the name printed on it."""
     return pupil_page("renamed.html", pupil, title=say("The name has been changed."))
 
 
@@ -169,7 +169,8 @@ def show_waiting_request(office: Office, request: PageRequest) -> Job:
 def _confirmation_page(
     office: Office, session: Session, found: UnconfirmedRequest, *, is_other: bool = False
 ) -> Page:
-    """Ask the second member of staff. ``is_other``: she has chosen another form than her colleague."""
+    """Return the page that asks a second staff member to confirm. ``is_other`` means the wrong scan was
+    chosen."""
     pupil, waiting = pupil_of(session, found), office.keep(found)
     return page("confirm.html", pupil=pupil, request=found, is_other=is_other, waiting=waiting)
 

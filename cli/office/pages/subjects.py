@@ -1,4 +1,4 @@
-"""Shows and changes the school's subjects and own marks, and asks before a form brings a new subject."""
+"""Edits the school's lists of subjects and custom marks, and asks before a form adds a new subject."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ CONFIRMED = "confirmed-subject"
 
 
 def ask_about_subject(office: Office, request: PageRequest, action: str, field: str) -> Page | None:
-    """Return the question about a new subject in a form; None if it has none, or the user has confirmed them.
+    """Return a page that asks whether a typed subject is really new; None if all are known or confirmed.
 
-    ``field`` has a subject on each line. Each answer sends the form to ``action`` again.
+    The form field ``field`` has one subject per line. Each answer submits the form to ``action`` again.
     """
     lists, lines = office.view().lists, [*filter(None, map(clean, request.text(field).splitlines()))]
     unconfirmed = (line for line in lines if line not in request.texts(CONFIRMED))
@@ -61,13 +61,13 @@ def _page(lists: SchoolLists, request: PageRequest, fault: str = "") -> Page:
 
 @routes.get("subjects")
 def show_lists(office: Office, request: PageRequest) -> Answer:
-    """Show the subjects and the own marks."""
+    """Show the school's lists of subjects and custom marks."""
     return _page(office.view().lists, request)
 
 
 @routes.post("subjects")
 def change_lists(office: Office, request: PageRequest) -> Job:
-    """Add a subject or some marks, or remove a single text."""
+    """Add a subject or custom marks to the school's lists, or remove one subject or mark."""
     typed = clean(request.text("subject"))
     is_like_another = bool(similar_subject(typed, office.view().lists.subjects))
     if is_like_another and (question := ask_about_subject(office, request, "subjects", "subject")):

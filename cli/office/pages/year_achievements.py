@@ -1,4 +1,4 @@
-"""Shows the head the achievements of a school year in numbers, for printing."""
+"""Shows a printable table that counts the school's achievements in a school year."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ routes = Routes()
 @routes.get("achievements")
 @routes.get("achievements/{year}")
 def show_year(office: Office, request: PageRequest) -> Answer:
-    """Show the numbers of the school year in the address, or of the current year."""
+    """Show the counts of achievements for the school year in the URL, or for the current year."""
     view, year = office.view(), request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
     first_day = min(

@@ -1,4 +1,4 @@
-"""Takes the form of ``parts.differences``, which corrects records to the values in a file."""
+"""Handles the form of the template macro ``parts.differences``, which corrects records to match a file."""
 
 from __future__ import annotations
 

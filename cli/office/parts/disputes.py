@@ -1,4 +1,4 @@
-"""Shows the objections of families beside their records and on the first page."""
+"""Prepares families' objections for display beside the disputed records and on the home page."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pledger.workspace.reports.view import WorkspaceView
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisputedRecord:
-    """A record that the family calls wrong, in words."""
+    """A record that the family has disputed, with the texts that pages show about it."""
 
     page: str
     """The page on which the user corrects the record or answers the family."""

@@ -1,4 +1,4 @@
-"""Lists signed and refused entries under names that people know: the file, or the pupil of a record."""
+"""Groups signed entries into lists for display, titled by the imported file or by the record's pupil."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pledger.workspace.store.register import Register
 from pledger.workspace.sync.delivery import Delivery, Outcome, is_repetition
 
 TYPED_MAX = 200
-"""Most records of a list that is opened to find its title. No form takes more."""
+"""Maximum size of a list whose records are read to work out its title. No form produces more records."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,7 +32,7 @@ class Refusal:
     why: str
     todo: str
     is_worth_again: bool
-    """Whether the same entry may be accepted after the user has done that."""
+    """Whether resending the same entry may succeed once the user has followed the advice."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +56,8 @@ class SignedList:
     is_correction: bool
     """Whether every record corrects an earlier record."""
     typed: IndexedEntry | None
-    """The entry, if the list was typed for several pupils. Only its records say what it is about."""
+    """The entry, if the list was typed into a form for several pupils. Such a list has no file name, so its
+    title comes from its records."""
 
     @property
     def path(self) -> str:
@@ -77,7 +78,7 @@ def lists_with(view: WorkspaceView, entry_ids: Collection[bytes]) -> list[Signed
 
 
 def with_full_title(view: WorkspaceView, signed_list: SignedList) -> SignedList:
-    """Return a typed list under the topic that its records share; any other list as it is."""
+    """Title a hand-typed list by the topic that its records share. Return any other list unchanged."""
     if (entry := signed_list.typed) is None:
         return signed_list
     topics = {
@@ -128,7 +129,7 @@ def _lists_of(view: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[Sign
 
 
 def _is_typed(summary: EntrySummary) -> bool:
-    """Return whether an entry may come from a form for several pupils."""
+    """Return whether an entry looks as if it was typed into a form for several pupils."""
     return not summary.files and len(summary.pupils) > 1 and len(summary.records) <= TYPED_MAX
 
 
@@ -191,12 +192,11 @@ def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongReco
 
 
 def _title(summary: EntrySummary, register: Register) -> str:
-    """Return the title that the summary of an entry gives."""
     return _with_purpose(summary, _plain_title(summary.files, summary.kinds, summary.pupils, register))
 
 
 def _with_purpose(summary: EntrySummary, title: str) -> str:
-    """Add to the title of an entry whether the records are withdrawals or corrections."""
+    """Prefix a title with "Withdrawn" or "Corrected" if the entry has only withdrawals or corrections."""
     count = len(summary.records)
     if len(summary.withdrawals) == count:
         return say("Withdrawn: {list}", title)
@@ -206,7 +206,6 @@ def _with_purpose(summary: EntrySummary, title: str) -> str:
 
 
 def _source_of(stored: OutboxEntry, register: Register) -> str:
-    """Return the title of an entry that has just been sent."""
     kinds = dict.fromkeys(record.kind for record in stored.records)
     pseudonyms = {record.pseudonym for record in stored.records}
     return _plain_title(files_of(stored.labels), kinds, pseudonyms, register)

@@ -19,7 +19,7 @@ from pledger.workspace.pupils.enrolment import ListedChild
 
 _ROW_SORTS: Mapping[str, str] = {"": "pupil", TITLE: "title", HEADER: "header"}
 FIRST_ROWS = 25
-"""Number of rows without doubts that are shown at first. A row with a checkbox is always shown."""
+"""Number of unproblematic rows that the preview shows at first. A row with a checkbox is always shown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,12 +27,13 @@ class Heading:
     """The heading of a column."""
 
     about: str
-    """The name of the column in answers, such as ``1!C``."""
+    """The column's address in the import form, such as ``1!C``."""
     letters: str
     text: str
-    """What the column is, or is suggested to be."""
+    """The meaning that was chosen or is suggested for the column."""
     sort: str
-    """``who``, ``take``, ``says`` or ``not``."""
+    """The CSS class: ``who`` identifies the pupil, ``take`` has the values, ``says`` has other fields, and
+    ``not`` is ignored."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,7 +50,7 @@ class SheetCell:
     span: int = 1
     """Number of columns that a title covers."""
     about: str = ""
-    """The name of the cell in answers, if its mark can be replaced."""
+    """The cell's address in the import form, if the user can replace its mark."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +66,7 @@ class SheetRow:
     note: str = ""
     """The question about the row's pupil."""
     remark: str = ""
-    """Why the row is left out, or the pupil whom it means if the row writes another name."""
+    """Why the row is left out, or the matched pupil if the row spells the name differently."""
     child: ListedChild | None = None
     """The child in a row of a class list."""
 
@@ -79,7 +80,7 @@ class SheetTable:
     headings: Sequence[Heading]
     rows: Sequence[SheetRow]
     hidden: int
-    """Number of rows that are not shown. Nothing in them is in doubt, or left to choose."""
+    """Number of rows that are not shown. None of them has an error or needs a decision."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -115,8 +116,8 @@ def cells_of(preview: Preview) -> CellVerdicts:
 
 
 def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
-    """Return the tables of a file. A long table is cut to its first rows, and all with a doubt or a
-    checkbox."""
+    """Return a file's tables for the preview. Unless ``shows_all``, a long table keeps only its first rows
+    and the rows that have an error, a question or a checkbox."""
     cells, tables = cells_of(preview), list[SheetTable]()
     for table in preview.reading.tables:
         layout, shown, plain_rows = table.layout, list[SheetRow](), 0

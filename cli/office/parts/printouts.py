@@ -1,7 +1,7 @@
-"""Makes the pages that are printed for families: slips, confirmations of wishes, and empty forms.
+"""Builds the pages that are printed for families: slips, confirmations of requests, and blank forms.
 
-In a Russian ledger each page is in Russian with the English text below, because nobody has asked the reader
-for a language. In other ledgers the pages are in English.
+In a Russian ledger each page is in Russian with the English text below, because the reader's language is not
+known. In other ledgers the pages are in English.
 """
 
 from __future__ import annotations

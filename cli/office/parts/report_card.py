@@ -17,7 +17,7 @@ from pledger.workspace.reports.gaps import Gap, Reason, achievement_kinds_of, fi
 
 MARKS_AND_DAYS = ("subject_result", "attendance_summary")
 """The kinds of records in the table of a report card."""
-_UNTOLD = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
+_HIDDEN_KINDS = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
 """Kinds of records that have no line of their own on a report card."""
 
 
@@ -30,15 +30,15 @@ class ReportCard:
     year: str
     terms: Sequence[str]
     marks: Mapping[str, Mapping[str, Record]]
-    """Subject to the marks by term."""
+    """The marks by subject, then by term."""
     missing: frozenset[tuple[str, str]]
     """Subject and term of each missing mark."""
     attendance: Mapping[str, Record]
-    """Term to the record on days missed."""
+    """The attendance record of each term."""
     others: Sequence[tuple[str, Record]]
     """Achievements and exams, as `achievements_among` returns them."""
     gaps: Sequence[Gap]
-    """Why records may be missing. The sheet itself says only that they may be."""
+    """The reasons why records may be missing. The printed card says that some may be missing, but not why."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +48,7 @@ class YearlyMarks:
     years: Sequence[str]
     """The school years with marks, the oldest first."""
     subjects: Mapping[str, Mapping[str, Record]]
-    """Subject to the marks by school year."""
+    """The marks by subject, then by school year."""
 
 
 def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
@@ -85,7 +85,7 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
 
 
 def gaps_of(cards: Iterable[ReportCard]) -> list[Gap]:
-    """Return each reason once for which any of some report cards may lack records."""
+    """Return the reasons why records may be missing from any of the report cards, each reason once."""
     kinds = dict[Reason, dict[str, None]]()
     for gap in (gap for card in cards for gap in card.gaps):
         kinds.setdefault(gap.reason, {}).update(dict.fromkeys(gap.kinds))
@@ -97,9 +97,9 @@ def achievements_among(records: Iterable[Record], record_schema: RecordSchema) -
     lines = [
         (f"{spoken('title', record.kind)}: {line_about(record, record_schema)}", record)
         for record in records
-        if record.kind not in _UNTOLD and not is_term_mark(record)
+        if record.kind not in _HIDDEN_KINDS and not is_term_mark(record)
     ]
-    lines.sort(key=lambda line: line[0])  # so that all computers agree about those of one day
+    lines.sort(key=lambda line: line[0])  # so that records of the same day have the same order everywhere
     return sorted(lines, key=lambda line: (line[1].period, _day_of(line[1])), reverse=True)
 
 
@@ -114,5 +114,4 @@ def yearly_marks(records: Iterable[Record]) -> YearlyMarks:
 
 
 def _day_of(record: Record) -> str:
-    """Return the day (ISO) of the event in a record; "" if the record has no day."""
     return str(record.fields.get("date") or "")

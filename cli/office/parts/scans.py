@@ -1,4 +1,4 @@
-"""Carries a scan from its form to the signature, and tells pictures from other files."""
+"""Keeps an uploaded scan in memory until its record is signed, and detects the scan's file type."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes]
 
 
 def suffix_of(scan: bytes | None) -> str:
-    """Return the suffix that fits a scan's first bytes; "" for no scan. Its name may be a pupil's, and is not
-    kept."""
+    """Return the file extension that matches a scan's first bytes; "" for no scan. The original file name is
+    not stored, because it may contain a pupil's name."""
     if scan is None:
         return ""
     return next((suffix for start, suffix in _SUFFIXES.items() if scan.startswith(start)), "bin")

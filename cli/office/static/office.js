@@ -1,9 +1,9 @@
 "use strict";
-// Moves the progress line: asks for the same page until it shows what came of the work.
+// Updates the progress bar: polls the same page until it shows the job's result.
 const line = document.querySelector("[data-running]");
 const look = async () => {
-  const answer = await fetch(location.href, {redirect: "manual"}).catch(() => null);  // some pages open once
-  if (answer && answer.headers.has("Content-Disposition")) {  // a file replaces no page, so this page must end
+  const answer = await fetch(location.href, {redirect: "manual"}).catch(() => null);  // some pages can be opened only once
+  if (answer && answer.headers.has("Content-Disposition")) {  // a download leaves this page open, so say that it is done
     const saved = document.querySelector("[data-saved]");
     saved.hidden = false;
     line.parentNode.replaceChildren(saved);
@@ -56,8 +56,8 @@ for (const part of document.querySelectorAll("[data-school]")) {
   show();
 }
 
-// Once the office is locked or has ended, no page shows what it had. Back loads a page anew. The page of a locked
-// office goes when it has ended: browsers keep a passphrase that nobody took, and send it again.
+// Hide every page once the office is locked or has quit, and reload a page that is reached with Back. The unlock page
+// is reloaded after quitting too: otherwise the browser keeps an unanswered passphrase, and sends it again.
 addEventListener("pagehide", () => { document.documentElement.hidden = true; });
 addEventListener("pageshow", ({persisted}) => persisted && location.reload());
 const {session} = document.documentElement.dataset;
@@ -68,8 +68,8 @@ const begin = performance.now();
 addEventListener("submit", (event) => {
   isLeaving = true;
   if (document.querySelector("[data-again]") && performance.now() - begin < 1000) event.preventDefault();
-});  // by a double click on "Open" nobody has read what stands here
-const joining = document.querySelector("[data-joining]");  // a newcomer waits for her classes
+});  // a double click on "Open" must not submit a form that nobody has read
+const joining = document.querySelector("[data-joining]");  // a new user is waiting for their classes
 const watch = async () => {
   const answer = await fetch(`${home}session${isUsed ? "?used" : ""}`).catch(() => null);
   const now = answer && answer.ok ? await answer.text() : "";

@@ -1,1 +1,1 @@
-"""The server, the lock and the worker. Nothing here knows a page."""
+"""Runs the office's web server, its passphrase lock and its background jobs. The pages are in `pages`."""

@@ -40,8 +40,8 @@ FILE = "office.json"
 FILE_BYTES_MAX = 1024
 COOKIE = "office"
 NUMBERS_MAX = 100_000
-"""Most forms that can be sent at a time. A page with a progress bar creates new forms every half second, and
-the forms in other tabs must stay valid meanwhile."""
+"""Maximum number of forms that are valid at a time. A page with a progress bar creates new forms every half
+second, and the forms in other tabs must stay valid meanwhile."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -53,7 +53,7 @@ class ShownForm:
     page: str
     """The path of the page with the form."""
     lock_count: int
-    """`Office.lock_count` at the time when the page was drawn."""
+    """`Office.lock_count` at the time when the page was rendered."""
     said: int = 0
     """Hash of the values that were sent last."""
     answer: Future[Answer] | None = None
@@ -63,7 +63,7 @@ class ShownForm:
 
 
 class AccessGuard:
-    """Keys, cookie and forms for one run of the office."""
+    """The login key, the cookie and the form tokens that protect one run of the office."""
 
     def __init__(self, home: Path) -> None:
         """Generate the secret URL prefix and the cookie. The login key will be written to ``home``."""
@@ -72,7 +72,7 @@ class AccessGuard:
         self.folder, self.cookie = secrets.token_urlsafe(18), secrets.token_urlsafe(32)
         self._key = ""
         self.forms: dict[str, ShownForm] = {}
-        """Form number to form."""
+        """The forms that were shown, by their random token."""
 
     @property
     def origin(self) -> str:
@@ -85,7 +85,7 @@ class AccessGuard:
         self._new_login_key()
         return address_in(self._path)
 
-    def take_key(self, key: str) -> bool:
+    def redeem_login_key(self, key: str) -> bool:
         """Use up a login key from the browser; return whether ``key`` was valid.
 
         A valid key is replaced by the next key, and the cookie by a new cookie.
@@ -107,7 +107,8 @@ class AccessGuard:
         )
 
     def number(self, page: str, lock_count: int, action: str) -> str:
-        """Register a form on ``page``, and return its random token. The oldest of too many is forgotten."""
+        """Register a form on ``page``, and return its random token. Beyond `NUMBERS_MAX`, drop the oldest
+        form."""
         if len(self.forms) >= NUMBERS_MAX:
             del self.forms[next(iter(self.forms))]
         number = secrets.token_urlsafe(12)
@@ -119,26 +120,25 @@ class AccessGuard:
         remove_files(self._path)
 
     def _new_login_key(self) -> None:
-        """Generate the next single-use login key, and write it into the file."""
         self._key = secrets.token_urlsafe(32)
         replace_file(self._path, json.dumps({"port": self.port, "key": self._key}).encode())
 
 
 def address_in(path: Path) -> str:
-    """Return the address from ``office.json``, which opens a running office."""
+    """Read ``office.json``, and return the single-use URL that opens the running office."""
     content: Mapping[str, object] = json.loads(read_file(path, bytes_max=FILE_BYTES_MAX))
     return f"http://{HOST}:{content['port']}/open?key={content['key']}"
 
 
 LOCK = "office.lock"
 PATIENCE_S = 20.0
-"""Seconds to wait for an office that is starting or ending. Both take less time."""
-LOOK_S = 0.1
+"""Seconds to wait for another office process to finish starting or shutting down."""
+RETRY_S = 0.1
 """Seconds between two attempts to lock the folder."""
 
 
 @contextmanager
-def held_alone(home: Path) -> Iterator[str]:
+def lock_single_instance(home: Path) -> Iterator[str]:
     """Lock the folder so that only one office server runs there, or yield the address of the running server.
 
     Yields an empty text after locking. The folder is created if necessary. The lock is held as long as the
@@ -157,4 +157,4 @@ def held_alone(home: Path) -> Iterator[str]:
         if file.exists() or time.monotonic() > end:
             yield address_in(file)
             return
-        time.sleep(LOOK_S)
+        time.sleep(RETRY_S)

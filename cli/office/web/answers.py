@@ -1,4 +1,4 @@
-"""Defines a screen's input from the browser, `PageRequest`, and a screen's result, `Answer`."""
+"""Defines the input of a page function (`PageRequest`) and its possible results (`Answer`)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ class Upload:
 
     name: str = ""
     data: bytes = field(default=b"", repr=False)
-    """The content. A file above the limit of its `Route` is cut off, but stays above the limit."""
+    """The content. An oversized file is truncated just above its `Route`'s limit, so that the page can still
+    detect that it is too large."""
     sha256: bytes = b""
     """The hash of the whole file, even if ``data`` is cut off."""
 
@@ -43,7 +44,7 @@ class PageRequest:
 
     fields: Mapping[str, Sequence[str]] = field(default_factory=dict, repr=False)
     files: Mapping[str, Upload] = field(default_factory=dict)
-    """By the name of the field. Further files of the same field have a number behind the name."""
+    """The uploads by field name. Additional files of the same field have a number after the name."""
     page: str = "classes"
     """The path of the page with the form."""
     message: Message | None = None
@@ -91,7 +92,7 @@ class PageRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Page:
-    """A template with its values. The HTML is made when the page is shown, in the language of that moment."""
+    """A template with its values. It is rendered only when it is shown, in the language chosen by then."""
 
     template: str
     values: Mapping[str, Any] = field(default_factory=dict)
@@ -99,13 +100,13 @@ class Page:
 
 
 def page(template: str, /, **values: Any) -> Page:
-    """Return a template with its values. The value ``status`` is the HTTP status."""
+    """Return a `Page` for a template and its values. The keyword ``status`` sets the HTTP status."""
     return Page(template=template, status=values.pop("status", 200), values=values)
 
 
 @dataclass(frozen=True, slots=True)
 class GoTo:
-    """The page of the office that the browser opens next, by its path, such as ``outbox``."""
+    """A redirect to another page of the office, given by its path, such as ``signed``."""
 
     path: str
     message: Message | None = None

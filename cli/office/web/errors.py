@@ -24,7 +24,7 @@ class ErrorMessage:
     problems: tuple[CellProblem, ...] = ()
     """The errors in a list, each with row and column."""
     is_damage: bool = False
-    """Whether the page has to lead to the backups."""
+    """Whether the workspace is damaged, so that the page offers to restore a backup."""
 
 
 def describe_error(error: BaseException) -> ErrorMessage:
@@ -45,6 +45,6 @@ def describe_error(error: BaseException) -> ErrorMessage:
 
 
 def page_about(error: BaseException, **values: Any) -> Page:
-    """Return the page that describes an error. Nothing was changed."""
+    """Return the error page for an exception, with HTTP status 503 if the node caused it, else 422."""
     status = 503 if isinstance(error, ProblemAnswer | Unreachable) else 422
     return page("error.html", error=describe_error(error), **values, status=status)

@@ -1,7 +1,7 @@
-"""Runs work that takes too long for a single page request: signing, sending, and questions to the node.
+"""Runs background jobs that take too long for a single page request: signing, sending, and querying the node.
 
-Only one piece of work runs at a time. A page shows the progress, and then the result. The work continues if
-the user closes the browser tab.
+Only one job runs at a time. A page shows the progress, and then the result. The job continues if the user
+closes the browser tab.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from pledger.news import News
 from pledger.protocol.environment import CancelSwitch
 
 KEPT = 20
-"""Number of finished pieces of work whose pages can still be opened."""
+"""Number of finished jobs whose result pages can still be opened."""
 
 
 @dataclass(slots=True, kw_only=True)
 class Work:
-    """A piece of work with progress, messages and result.
+    """A background job with its progress, messages and result.
 
-    `Session` shows messages through this object, as a `Screen`.
+    It implements `Screen`, so a `Session` reports its messages and progress to this object.
     """
 
     number: int
@@ -43,7 +43,7 @@ class Work:
 
     @property
     def is_running(self) -> bool:
-        """Whether the work has not ended yet."""
+        """Whether the job is queued or still running."""
         return not self.result.done()
 
     def wait(self, time_s: float) -> bool:
@@ -51,7 +51,7 @@ class Work:
         return bool(wait([self.result], time_s).done)
 
     def tell(self, *news: News) -> None:
-        """Add news that the job's result page will show."""
+        """Add messages that the job's result page will show."""
         self.remarks += map(news_text, news)
 
     @contextlib.contextmanager
@@ -59,22 +59,21 @@ class Work:
         """Yield a function that updates the progress bar."""
 
         def step(label: str, done: int, total: int) -> None:
-            """Store the name of the current step, and how much of the step is done."""
             self.label, self.done, self.total = label, done, total
 
         yield step
 
 
 class Worker:
-    """Runs pieces of work in a thread, one after the other."""
+    """Runs background jobs in one thread, one after the other."""
 
     def __init__(self) -> None:
-        """Create a worker without work. The thread starts with the first piece of work."""
+        """Create an idle worker. Its thread starts with the first job."""
         self._pool = ThreadPoolExecutor(1, "office")
         self._count = 0
         self.all: dict[int, Work] = {}
-        self._aside = Work(number=0, title="")
-        self._aside_end: Future[None] | None = None
+        self._silent = Work(number=0, title="")
+        self._silent_end: Future[None] | None = None
 
     @property
     def running(self) -> Work | None:
@@ -82,16 +81,16 @@ class Worker:
         return next((work for work in list(self.all.values()) if work.is_running), None)
 
     @property
-    def is_busy_aside(self) -> bool:
+    def is_silent_running(self) -> bool:
         """Whether a background job without a page is running."""
-        return self._aside_end is not None and not self._aside_end.done()
+        return self._silent_end is not None and not self._silent_end.done()
 
     def begin(self, title: str, do: Callable[[Work], Answer]) -> Work:
         """Queue ``do`` to run in the worker's thread after earlier jobs; return the job, for its page.
 
         The work uses the language of the current request.
         """
-        self.cancel_background()
+        self.cancel_silent()
         self._count += 1
         work = self.all[self._count] = Work(number=self._count, title=title)
         for old in [finished for finished in self.all.values() if not finished.is_running][:-KEPT]:
@@ -99,25 +98,25 @@ class Worker:
         work.result = self._pool.submit(contextvars.copy_context().run, do, work)
         return work
 
-    def begin_aside(self, do: Callable[[Work], None]) -> None:
-        """Run a background job that has no page. `cancel_background` cancels the job's requests to nodes.
+    def begin_silent(self, do: Callable[[Work], None]) -> None:
+        """Run a background job that has no page. `cancel_silent` cancels the job's requests to nodes.
 
         Does nothing while another background job is running.
         """
-        if not self.is_busy_aside:
-            self._aside = Work(number=0, title="")
-            self._aside_end = self._pool.submit(do, self._aside)
+        if not self.is_silent_running:
+            self._silent = Work(number=0, title="")
+            self._silent_end = self._pool.submit(do, self._silent)
 
-    def wait_aside(self, time_s: float) -> None:
-        """Wait up to ``time_s`` seconds for the end of the background job."""
-        if self._aside_end is not None:
-            wait([self._aside_end], time_s)
+    def wait_for_silent(self, time_s: float) -> None:
+        """Wait up to ``time_s`` seconds for the job started by `begin_silent` to finish."""
+        if self._silent_end is not None:
+            wait([self._silent_end], time_s)
 
-    def cancel_background(self) -> None:
-        """Cancel the requests of the background job, so that no user has to wait for the job."""
-        self._aside.cancel.cancel()
+    def cancel_silent(self) -> None:
+        """Cancel the requests of the job started by `begin_silent`, so that no user has to wait for it."""
+        self._silent.cancel.cancel()
 
     def close(self) -> None:
-        """Wait until the running work has ended. New work cannot begin after that."""
-        self.cancel_background()
+        """Wait for the running job to finish, and drop the queued jobs. No job can be started afterwards."""
+        self.cancel_silent()
         self._pool.shutdown(cancel_futures=True)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from lxml.html import HtmlElement
 
 _KEPT = ("hidden", "password", "file")
-"""Types of fields that are not filled in."""
+"""Input types that are not refilled."""
 _NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Characters that lxml refuses. A text that is pasted from a word processor may contain them."""
 

@@ -60,7 +60,8 @@ SAFETY = {
     "X-Content-Type-Options": "nosniff",
     "Referrer-Policy": "same-origin",  # with `no-referrer` Chromium posts forms with the origin `null`
 }
-"""The hash allows the style in ``barred.html``, whose reader may fetch no file."""
+"""Security headers for every response. The hash permits the inline style of ``barred.html``, because a
+browser that is not logged in cannot fetch the style sheet."""
 DRAWN = "drawn"
 """Name of a cookie that changes with each page. Chromium keeps pages for the Back button, even pages with
 `no-store`, until a cookie changes. Without this cookie, Back would show a page from before the office was
@@ -129,7 +130,6 @@ class Server:
         return answer
 
     def _language(self, request: web.Request) -> Language:
-        """Return the language from the preferences, else from the browser, else English."""
         wanted = request.headers.get("Accept-Language", "")[:2]
         return self.office.preferences.language or next(
             (language for language in LANGUAGES if language == wanted), "en"
@@ -138,7 +138,7 @@ class Server:
     async def _log_in(self, request: web.Request) -> web.StreamResponse:
         """Exchange a valid single-use key in the URL for the cookie, and redirect to the first page."""
         ends = [request.get_extra_info(name) for name in ("peername", "sockname")]
-        if system.is_of_another_user(*ends) or not self.guard.take_key(request.query.get("key", "")):
+        if system.is_of_another_user(*ends) or not self.guard.redeem_login_key(request.query.get("key", "")):
             return self._forbidden()
         self.office.lock()
         answer = web.Response(status=303, headers={"Location": self._full_path("")})
@@ -294,7 +294,6 @@ class Server:
         return answer
 
     def _forbidden(self) -> web.Response:
-        """Return the page for requests that are not allowed."""
         return web.Response(text=draw("barred.html", {}), status=403, content_type="text/html")
 
     def _set_cookie(self, answer: web.Response, name: str, value: str) -> None:
@@ -302,7 +301,6 @@ class Server:
         answer.set_cookie(name, value, path=f"/{self.guard.folder}", httponly=True, samesite="Strict")
 
     def _full_path(self, path: str) -> str:
-        """Return a page's path with the office's secret URL prefix in front."""
         return f"/{self.guard.folder}/{path}"
 
 

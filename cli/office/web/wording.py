@@ -1,7 +1,7 @@
-"""Lists the sentences that a kindergarten or a club reads in place of a school's.
+"""Lists the sentences that a kindergarten or a club sees in place of a school's.
 
-Whole sentences are exchanged before they are translated, because Russian words change with their case.
-Before you add one, try to word the school's sentence so that it suits everybody.
+Whole sentences are replaced before they are translated, because Russian words change with their case. Before
+you add a sentence, try to word the school's version so that it suits everybody.
 """
 
 from __future__ import annotations

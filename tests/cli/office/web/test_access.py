@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from cli.office.run import run_office
-from cli.office.web.access import FILE, address_in, held_alone
+from cli.office.web.access import FILE, address_in, lock_single_instance
 from cli.terminal.options import now
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.memory_ledger import World
@@ -110,7 +110,7 @@ def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
     is_held, ready = threading.Event(), threading.Event()
 
     def end_slowly() -> None:
-        with held_alone(home):
+        with lock_single_instance(home):
             is_held.set()
             ready.wait(DEADLINE_S)
 
@@ -118,7 +118,7 @@ def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
     thread.start()
     assert is_held.wait(DEADLINE_S)
     threading.Timer(0.3, ready.set).start()
-    with held_alone(home) as running:
+    with lock_single_instance(home) as running:
         assert (running, ready.is_set()) == ("", True)
     thread.join()
 
