@@ -1,1 +1,1 @@
-"""Runs the office's web server, its passphrase lock and its background jobs. The pages are in `pages`."""
+"""The web server, the passphrase lock and the background jobs. Nothing here depends on a page."""

@@ -49,7 +49,7 @@ def test_a_draft_of_june_is_signed_step_by_step(
 
     assert "is ready to sign" in open_year(office, monkeypatch, "2025-07-01")
     assert "Небывалов Тихон 7а" in office.press("leave")
-    assert "Recorded." in office.press("Sign") and "from 1 Sep 2025 on" in office.text
+    assert "Recorded." in office.press("Sign") and "on or after 1 Sep 2025" in office.text
     assert clerk.register().pupils["7a-02"].left == "2025-06-30, transferred"
 
     open_year(office, monkeypatch, "2025-09-03")
@@ -72,7 +72,7 @@ def test_a_step_is_not_signed_before_its_day(office: OfficeClient, monkeypatch: 
     page = office.html, office.url
     office.press("Save the draft", first_day="2025-09-08")
     office.html, office.url = page
-    assert "from 8 Sep 2025 on" in office.press("move") and "Sign" not in office.buttons
+    assert "on or after 8 Sep 2025" in office.press("move") and "Sign" not in office.buttons
 
 
 def test_each_leaver_is_signed_on_the_own_day(
@@ -86,7 +86,7 @@ def test_each_leaver_is_signed_on_the_own_day(
     office.press("Save the draft")
     open_year(office, monkeypatch, "2025-07-01")
     office.press("leave")
-    assert "from 20 Aug 2025 on" in office.press("Sign")
+    assert "on or after 20 Aug 2025" in office.press("Sign")
     assert [pupil.left for pupil in clerk.register().pupils.values()] == ["2025-06-25, transferred", "", ""]
 
 
@@ -123,7 +123,7 @@ def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
     office.press("Read the list", {"file": ("new.csv", lines.encode())})
     fill_in(office, {"kind": "enrolment"})
     say_levels(office)
-    assert "lacks these children: Небывалов Тихон" in office.press(
+    assert "are not in the new list: Небывалов Тихон" in office.press(
         "Add it to the draft of the new school year"
     )
     office.press("Save the draft", unlisted="transferred")

@@ -25,7 +25,7 @@ from tests.support.office_client import OfficeClient
 from tests.support.source_texts import ROOT
 from tests.support.staff_workspace import PASSPHRASE, connected
 
-BARRED = "Start pledger from its icon"
+BARRED = "Start the program from its icon"
 NOBODY = 65534
 
 
