@@ -252,7 +252,7 @@ function newDigits(slip) {
   };
   return [
     heading(t("Write these 16 digits on your slip")),
-    el("div", {class: "secret screen"}, el("strong", {}, t("Tell these 16 digits to nobody")), digits),
+    el("div", {class: "secret screen"}, el("strong", {}, t("Never tell anyone these 16 digits")), digits),
     paragraphs(
       t(
         "These digits are your key. Type them on this page only. The school, teachers and officials will never ask for them. Anyone who asks is a fraudster."

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from cli.office.pages.pupils import NOTHING, pupil_in, pupil_page, rows_about, written_by_hand
-from cli.office.pages.records import shown_of
+from cli.office.pages.records import signing_texts
 from cli.office.pages.signing import propose_wish
 from cli.office.pages.slips import PrintJob
-from cli.office.parts.fields import value_said
+from cli.office.parts.fields import format_value
 from cli.office.parts.printouts import PrintedSheet, blank_form, wish_sheet
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
 from cli.office.web.render import day
@@ -45,15 +45,15 @@ routes = Routes()
 YEARS = 5
 """Number of school years in the list from which a family can have records erased."""
 _TITLES = {
-    "restrict": Sentence("Show or record less"),
+    "restrict": Sentence("Restrict sharing or recording"),
     "erase": Sentence("Have records erased"),
     "allow": Sentence("Show records to another agency"),
     "dispute": Sentence("A record is wrong"),
-    "withdraw": Sentence("Take back an earlier wish"),
+    "withdraw": Sentence("Withdraw an earlier request"),
 }
-"""Wish to the title of its form."""
-_UNTOLD = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
-"""Fields of an act that the page leaves out or shows in another column."""
+"""The title of the form for each type of request."""
+_HIDDEN_FIELDS = ("target", "text_hash", "share", "lang", "from", "date", "received_on", "deadline", "state")
+"""Fields of a family's request that its one-line summary leaves out."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +74,7 @@ def choose_wish(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
 def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     back = f"{path_of(pupil)}/paper"
-    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=back)
+    printing = PrintJob(title=say("Blank request form"), sheets=[blank_form(pupil)], back=back)
     return GoTo(f"print/{office.keep(printing)}")
 
 
@@ -82,7 +82,7 @@ def print_blank_form(office: Office, request: PageRequest, pupil: Pupil) -> Answ
 def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
     view = office.view()
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     found = family_of(session, pupil)
     known = FamilyRequests(acts=found["acts"], slips=found["slips"])
     return pupil_page(
@@ -102,7 +102,7 @@ def _request_text(act: Mapping[str, Any], view: WorkspaceView, pupil: Pupil) -> 
     about = [
         line for signed, _, line in rows_about(view, pupil) if signed.record.hash == _target_record(fields)
     ]
-    values = [value_said(name, fields) for name in fields if name not in _UNTOLD]
+    values = [format_value(name, fields) for name in fields if name not in _HIDDEN_FIELDS]
     return ", ".join(filter(None, [*about, *values]))
 
 
@@ -129,15 +129,14 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     signed = {"scan": scan.sha256, "signed_on": request.text("signed_on"), "slip": slip}
 
     def write(session: Session) -> GoTo:
-        """Send the wish to the node, and print the page for the family."""
         made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
         return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
     about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
-    rows = [(title, "", about) if about else (say("The family wants"), "", translated(sentences[0]))]
+    rows = [(title, "", about) if about else (say("The family's request"), "", translated(sentences[0]))]
     if slip:
         rows.append((say("Signed by"), "", translated(describe_signer(slip))))
-    return propose_wish(office, shown_of(pupil, title), write, rows)
+    return propose_wish(office, signing_texts(pupil, title), write, rows)
 
 
 def _record_in(
@@ -161,8 +160,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
     Add a note if a colleague still has to confirm the request."""
     text = say(
-        "It is not in force yet. A colleague has to confirm it by {until}: on the first page, number "
-        "{number}.",
+        "The request is not in force yet. A colleague must confirm it by {until}, by entering the number "
+        "{number} on their home page.",
         day(made.until) if made.until else "",
         made.number,
     )
@@ -176,7 +175,6 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
 
 
 def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
-    """Return the page with the form for a family's request of the type ``name``."""
     view, today = office.view(), office.today
     others = sorted({*view.workspace.rosters()[-1].agencies} - {view.workspace.settings.agency})
     return pupil_page(
@@ -229,7 +227,7 @@ def _arguments(
             found = [act["record"] for act in acts if in_address(act["record"]) == request.text("act")]
             reason = {}
     if not found:
-        raise Usage("say which record is meant")
+        raise Usage("choose the record that the request is about")
     return {"record": found[0], **reason}
 
 
@@ -242,6 +240,6 @@ def end_slip(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     own = path_of(pupil)
     if slip is None or reason not in ENDED:
         return GoTo(f"{own}/paper")
-    session = yield say("Ending a slip")
+    session = yield say("Cancelling the slip")
     enter(session, pupil, "end_slip", slip=slip["slip"], reason=ENDED[reason])
-    return GoTo(own, Message(say("The slip has ended.")))
+    return GoTo(own, Message(say("The slip has been cancelled.")))

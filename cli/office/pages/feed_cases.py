@@ -1,4 +1,5 @@
-"""Lists the open cases of the feeds from the school's journal, and takes the clerk's decisions."""
+"""Lists the rows from the school's electronic journal that a feed could not sign, and applies the clerk's
+decisions."""
 
 from __future__ import annotations
 
@@ -22,37 +23,52 @@ from pledger.workspace.store.feed_cases import CaseReason, FeedCase, received_li
 
 routes = Routes()
 SHOWN_MAX = 500
-"""Most cases of one reason on the page. The next cases appear when these are decided."""
+"""Maximum number of cases shown for each reason. The rest appear when these have been decided."""
 SILENT_MS = 3 * 86_400_000
-"""Time without a run after which the first page warns. A long weekend passes without a warning."""
+"""Time without a feed run after which the home page warns. It is long enough for a long weekend."""
 
 _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
     "held": (
-        Sentence("The journal has changed many records at once, and signs nothing until you decide"),
-        Sentence("Let the journal correct the ticked"),
+        Sentence(
+            "Many records changed at once in the electronic journal. Nothing is signed until you decide"
+        ),
+        Sentence("Accept the ticked corrections"),
     ),
     "conflict": (
-        Sentence("The journal differs from a person's record"),
-        Sentence("Correct the ticked as in the journal"),
+        Sentence("The electronic journal differs from what a member of staff recorded"),
+        Sentence("Correct the ticked records to match the journal"),
     ),
     "missing": (
-        Sentence("Missing in the journal: deleted there, or only hidden"),
+        Sentence("In the ledger, but deleted or hidden in the electronic journal"),
         Sentence("Withdraw the ticked records"),
     ),
-    "withdrawn": (Sentence("Withdrawn before, and still in the journal"), Sentence("Sign the ticked again")),
-    "doubt": (Sentence("To be checked before signing"), Sentence("The ticked are right: sign them")),
+    "withdrawn": (
+        Sentence("Withdrawn from the ledger, but still in the electronic journal"),
+        Sentence("Sign the ticked records again"),
+    ),
+    "doubt": (Sentence("To be checked before signing"), Sentence("Sign the ticked rows")),
     "pupil": (
-        Sentence("Unknown pupils: add the pupil or change the name, and the next run takes the rows"),
+        Sentence(
+            "Unknown children: enrol the child or correct the name, and the next import from the journal "
+            "will include these rows"
+        ),
         "",
     ),
-    "unclear": (Sentence("Not understood: correct this in the journal, or in the school's lists"), ""),
+    "unclear": (
+        Sentence(
+            "Unrecognised values: correct them in the electronic journal, or add them to the school's "
+            "subjects and marks"
+        ),
+        "",
+    ),
 }
-"""For each reason: the heading, and the button by which the ledger follows the journal."""
+"""For each reason: the heading, and the label of the button that changes the ledger to match the journal."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownFeedCase:
-    """A case in words. Pupil and record come from this computer's data, not from the feed."""
+    """The texts shown for a row that needs a decision. Pupil and record come from this computer's data, not
+    from the feed."""
 
     name: str
     source: str
@@ -63,7 +79,7 @@ class ShownFeedCase:
 
 
 def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
-    """Put a case into words; None for a missing record that this computer lacks or hides."""
+    """Return the texts for a case; None if it is about a missing record that this computer lacks or hides."""
     pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
@@ -92,7 +108,8 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
 
 
 def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the number of open cases, and each source that fails or is silent with its last good run."""
+    """Return the number of open cases, and each failing or silent feed source with the time of its last
+    successful run."""
     now_ms = int(office.now().timestamp() * 1000)
     lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]
     return {
@@ -130,7 +147,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
 
 @routes.post("journal/decide")
 def decide(office: Office, request: PageRequest) -> Job:
-    """Let the ledger follow the journal in the ticked cases, or leave the ledger unchanged."""
+    """Change the ledger to match the electronic journal in the chosen cases, or dismiss these cases."""
     choice, _, which = request.text("do").partition(":")
     names = request.text("listed").split() if which.startswith("all") else request.texts("case")
     if not names:

@@ -1,4 +1,4 @@
-"""Takes records for many pupils from one form: a column of marks, or an achievement of several pupils."""
+"""Records data for many pupils from one form: a column of marks, or a shared achievement."""
 
 from __future__ import annotations
 
@@ -81,7 +81,8 @@ class MarkColumn:
 
 @routes.post("marks/{class}/{year}", class_of_year_in, task="give_marks")
 def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
-    """Show the column of a subject and term. If it is filled in, propose the new and the changed marks."""
+    """Show a form for a class's marks in one subject and term. Once it is submitted, show the new and changed
+    marks for signing."""
     column = _column_of(office, request, school_class)
     if column is None:
         return GoTo(f"class/{request.text('class')}")
@@ -90,7 +91,7 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
         return question
     if not request.text("check"):
         return _column_page(office, column, {})
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     return _propose_marks(office, session, column)
 
 
@@ -185,7 +186,7 @@ def _corrections(
     corrections, faults = list[tuple[Pupil, Correction]](), dict[bytes, str]()
     for cell, old in cells:
         if not cell.typed:
-            faults[cell.pupil.pseudonym] = say("To take a mark back, press it in the table of the class.")
+            faults[cell.pupil.pseudonym] = say("To withdraw a mark, click it in the table on the class page.")
             continue
         try:
             values = {"value": cell.typed, "scale": column.scale}
@@ -205,20 +206,23 @@ def _propose_list(
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
 ) -> Page:
-    """Return the page that proposes typed records, with the doubts and the pupils who have the record."""
+    """Return the signing page for typed records, with any warnings and the pupils who already have the
+    record."""
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
-    notes += _by_text((pupil, say("This is recorded already.")) for pupil in listed.known)
+    notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
     records = [*corrections, *(record for _, record in listed.new)]
     if not records:
-        return refuse(shown, *notes or [say("Nothing changes: the record says this already.")])
+        return refuse(
+            shown, *notes or [say("There is nothing to change: the record already has these values.")]
+        )
     if not listed.is_checked:
-        notes.append(say("The server does not answer. It will check the record later."))
+        notes.append(say("The server is not responding. It will check the record once it has been sent."))
     sign = partial(record_typed, records=records, title=shown.title)
     return propose(office, session, shown, records, sign, rows, notes)
 
 
 def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
-    """Return each text once, after the names of the pupils concerned."""
+    """Group identical messages: return each message once, prefixed with the names of the pupils concerned."""
     names = dict[str, list[str]]()
     for pupil, text in findings:
         names.setdefault(text, []).append(pupil.name)
@@ -230,7 +234,7 @@ def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
 
 @routes.post("achievement/{class}")
 def choose_kind(office: Office, request: PageRequest) -> Answer:
-    """Lead to the form for an achievement of the chosen kind."""
+    """Redirect to the form for an achievement of the chosen kind."""
     return GoTo(f"achievement/{request.text('class')}/{request.text('kind')}")
 
 
@@ -254,7 +258,7 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
         form=f"achievement/{request.text('class')}/{kind}",
         typed={**values, "chosen": " ".join(ticked)},
     )
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
     if listed.problems:
         return _achievement_page(office, request, ticked, listed.problems)
@@ -275,7 +279,7 @@ def _achievement_page(
         (pupil, refusal_text(problem)) for pupil, problem in problems if problem.column not in names
     )
     if typed and not ticked:
-        faults.append(say("Tick at least one pupil."))
+        faults.append(say("Tick at least one child."))
     return page(
         "achievement_form.html",
         title=spoken("title", kind),

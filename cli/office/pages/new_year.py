@@ -1,4 +1,5 @@
-"""Leads through the change of school years: a draft from June on, then a signature for each step."""
+"""Guides the user into a new school year: a draft is prepared from June, and each step is signed when it is
+due."""
 
 from __future__ import annotations
 
@@ -45,12 +46,13 @@ from pledger.workspace.sync.session import Session
 routes = Routes()
 PAGE = "year"
 STAY = "stay"
-"""The answer that the pupils whom the new class list lacks do not leave."""
+"""The form value which means that the pupils missing from the new class list are not leaving."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClassSteps:
-    """A class in the form: the step of most pupils, and each pupil with a different step or none."""
+    """A class's row in the new-year form: the move or leaving that applies to most pupils, and each pupil's
+    exception, if any."""
 
     name: str
     address: str
@@ -64,7 +66,7 @@ def _draft_of(office: Office, session: Session | None = None) -> YearDraft:
 
 
 def _with_steps(register: Register, draft: YearDraft) -> list[tuple[Pupil, Step]]:
-    """Return the pupils who have a step, by class and name."""
+    """Return the pupils whom the draft moves or lets leave, each with that step, sorted by class and name."""
     pupils = in_order(pupil for pupil in register.pupils.values() if pupil.pseudonym in draft.steps)
     return [(pupil, draft.steps[pupil.pseudonym]) for pupil in pupils]
 
@@ -129,7 +131,7 @@ def _unlisted(pupils: Iterable[Pupil], draft: YearDraft) -> list[Pupil]:
 
 @routes.post("year", task="new_year")
 def save_draft(office: Office, request: PageRequest) -> Job:
-    """Store the days and the steps in the form. Nothing is signed."""
+    """Save the dates, moves and leavings from the form in the draft. Nothing is signed."""
     session = yield say("Saving the draft")
     draft = _typed_draft(request, session.register, _draft_of(office, session))
     try:
@@ -141,9 +143,10 @@ def save_draft(office: Office, request: PageRequest) -> Job:
 
 
 def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
-    """Return the draft with the values in the form.
+    """Return the draft, updated with the values in the form.
 
-    A pupil whom the form lacks, or has in another class than the class register, keeps the step.
+    A pupil's step stays unchanged if the pupil is missing from the form, or has changed class since it was
+    shown.
     """
     steps = dict(draft.steps)
     for shown in _class_steps(register, draft):
@@ -176,14 +179,14 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
 def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     """Return the step in a row of the form.
 
-    If the row has a class and a way of leaving, the changed field counts. A kindergarten's form has one
-    year of study for all rows.
+    If the row has both a next class and a reason for leaving, the field that the user changed wins. A
+    kindergarten's form has one year of study for all rows.
     """
     class_name, exit_type = clean(request.text(f"to-{address}")), request.text(f"exit-{address}")
     own_day = request.text(f"day-{address}")
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
     if own_day == shown.day and is_leaving != bool(shown.exit_type):
-        own_day = ""  # a first day is no last day
+        own_day = ""  # a date entered as a first day must not become a last day, or vice versa
     if is_leaving:
         return Step(exit_type=exit_type, day=own_day)
     level = clean(request.text(f"level-{address}")) or (class_name and request.text("level"))
@@ -192,23 +195,24 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
 
 @routes.post("year/check", task="new_year")
 def check_step(office: Office, request: PageRequest) -> Job:
-    """Propose the records of a step whose day has come: ``leave``, ``move`` or ``enrol``."""
+    """Show for signing the records that are due in one step of the new year: ``leave``, ``move`` or
+    ``enrol``."""
     name = request.text("step")
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     draft = _draft_of(office, session)
     titles = {"leave": say("Leavers"), "move": say("Move up"), "enrol": say("New pupils")}
     shown = SigningTexts(title=titles[name], back=PAGE)
     progress = progress_of(session.register, draft, office.today)
     if not draft.is_saved:
-        return refuse(shown, say("Look through the draft and save it first."))
+        return refuse(shown, say("Review the draft and save it first."))
     if not progress[name].due and progress[name].later:
-        return refuse(shown, say("This can be signed from {day} on.", day(progress[name].next_day)))
+        return refuse(shown, say("You can sign this step on or after {day}.", day(progress[name].next_day)))
     if not progress[name].due:
-        return refuse(shown, say("This is recorded already."))
+        return refuse(shown, say("This has already been recorded."))
     if name == "enrol" and (progress["leave"].due or progress["move"].due):
-        return refuse(shown, say("Sign for the leavers and the classes first."))
+        return refuse(shown, say("First sign the steps for the children who leave and who move up."))
     if name == "enrol":
         return _propose_newcomers(office, session, shown, draft, request)
     return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
@@ -248,23 +252,21 @@ def _propose_steps(
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
     ]
     notes = _doubts(year, [pupil for pupil, _ in pairs])
-    return propose(office, session, shown, plan.records, _then_storing(office, sign), rows, notes)
+    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows, notes)
 
 
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
     """Return a note for each group of pupils whose step may be a mistake."""
     groups = {
-        Sentence("These pupils repeat the year"): [pupil for pupil in pupils if year.is_repeating(pupil)],
-        Sentence("The new class list lacks these pupils"): _unlisted(pupils, year),
-        Sentence("These pupils changed their class after the draft was saved"): [
+        Sentence("These pupils will repeat the year: {names}"): [
+            pupil for pupil in pupils if year.is_repeating(pupil)
+        ],
+        Sentence("These children are not in the new list: {names}"): _unlisted(pupils, year),
+        Sentence("These children were moved after the draft was saved: {names}."): [
             pupil for pupil in pupils if pupil.pseudonym in year.overtaken
         ],
     }
-    return [
-        f"{translated(text)}: {some_of([pupil.name for pupil in group])}"
-        for text, group in groups.items()
-        if group
-    ]
+    return [say(text, some_of([pupil.name for pupil in group])) for text, group in groups.items() if group]
 
 
 def _draft_step(writer: WriterContext, pupil: Pupil, step: Step, day: str) -> Draft:
@@ -283,14 +285,14 @@ def _propose_newcomers(
     """Propose the enrolment of the newcomers whose first day has come."""
     notice = shown_notice(office, request)
     if notice is None:
-        return refuse(shown, say("Choose the notice that the family was shown, and the day."))
+        return refuse(shown, say("Choose the privacy notice that the family was shown, and enter the date."))
     rows = [
         child.row(number, year.first_day, request.text(f"how-{in_address(child.class_name)}"))
         for number, child in enumerate(year.newcomers, start=1)
     ]
     rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
     if not all(row.cells["entry_type"] for row in rows):
-        return refuse(shown, say("Say how the newcomers came."))
+        return refuse(shown, say("Choose where the new children come from."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
@@ -307,7 +309,7 @@ def _propose_newcomers(
         for child in enrolment.chosen
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
-    return propose(office, session, shown, plan.records, _then_storing(office, sign), table, notes)
+    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), table, notes)
 
 
 def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
@@ -315,7 +317,7 @@ def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
     return f"{class_name}, {day(cells['date'])}, {word(cells['entry_type'], 'entry_type')}, № {local_id}"
 
 
-def _then_storing(
+def _sign_and_save_draft(
     office: Office, sign: Callable[[Session], SubmitResult]
 ) -> Callable[[Session], SubmitResult]:
     """Return a function that signs, and then stores the remaining steps of the draft."""

@@ -34,7 +34,7 @@ from pledger.workspace.sync.school_name import fetch_missing_name
 
 routes = Routes()
 ASIDE = Sentence("archive the folder")
-"""The words that a user types to put the folder aside. A wrong click alone must not do that."""
+"""The words that a user must type to archive the workspace, so that a stray click cannot do it."""
 
 
 def only_without_key(screen: Screen) -> Screen:
@@ -58,7 +58,6 @@ def make_key(office: Office, request: PageRequest) -> Answer:
         return page("first.html", error=describe_error(error), **typed, status=422)
 
     def do(shown: Work) -> Answer:
-        """Check the node, make the key, and leave the request at the node."""
         try:
             node = checked_node(invitation, shown.cancel)
             workspace = make_joined_workspace(office.home, node, passphrase, unit=unit, is_issuer=is_issuer)
@@ -71,12 +70,12 @@ def make_key(office: Office, request: PageRequest) -> Answer:
             return _key_page(office, describe_error(error))
         return GoTo("first/key")
 
-    return GoTo(f"check/{office.visitors.begin(say('Making your key'), do).number}")
+    return GoTo(f"check/{office.visitors.begin(say('Creating your key'), do).number}")
 
 
 @routes.get("first/key", needs_node=False)
 def show_key(office: Office, request: PageRequest) -> Answer:
-    """Show the check code for the registrar, and the form by which a newcomer joins her colleagues."""
+    """Show the check code for the registrar, and the form with which new staff join their colleagues."""
     return _key_page(office)
 
 
@@ -94,7 +93,7 @@ def _key_page(office: Office, error: ErrorMessage | None = None) -> Page:
 @routes.post("first/look")
 def check_grant(office: Office, request: PageRequest) -> Job:
     """Ask the node whether the registrar has granted rights to the user's key."""
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     office.fetch_keys(session)
     if office.has_rights:
         fetch_missing_name(session)
@@ -115,7 +114,6 @@ def connect(office: Office, request: PageRequest) -> Answer:
     typed = request.text("url")
 
     def do(shown: Work) -> Answer:
-        """Check the node, and store its address and keys."""
         workspace = open_workspace(office.home)
         try:
             invitation = invitation_for(workspace, _address(typed))
@@ -127,7 +125,7 @@ def connect(office: Office, request: PageRequest) -> Answer:
         office.note_contact(is_there=True)
         return GoTo("classes")
 
-    return GoTo(f"apart/{office.apart.begin(say('Asking the server'), do).number}")
+    return GoTo(f"apart/{office.apart.begin(say('Contacting the server'), do).number}")
 
 
 @routes.get("lost", is_free=True)
@@ -148,10 +146,10 @@ def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessa
 
 
 @routes.post("lost", is_free=True)
-def begin_anew(office: Office, request: PageRequest) -> Answer:
+def archive_workspace(office: Office, request: PageRequest) -> Answer:
     """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
     if " ".join(request.text("words").casefold().split()) != translated(ASIDE):
-        wrong = ErrorMessage(text=say("Nothing was done: you typed other words."))
+        wrong = ErrorMessage(text=say("Nothing was done, because the words you typed do not match."))
         return show_lost_passphrase(office, request, wrong)
     workspace = open_workspace(office.home)
     office.call_at_end(lambda: put_aside(workspace))
@@ -176,22 +174,23 @@ def _passphrase(request: PageRequest) -> str:
     passphrase, repeated = (next(iter(request.texts(name)), "") for name in ("passphrase", "again"))
     check_new_passphrase(passphrase)
     if passphrase != repeated:
-        raise Malformed("The two passphrases are not the same: type both again.")
+        raise Malformed("The two passphrases do not match. Type both again.")
     return passphrase
 
 
 def _address(typed: str) -> str:
     """Return the node's address. People mostly copy the address from the paper without ``https://``."""
     if not typed:
-        raise Malformed("The server's address is missing. You find it on the registrar's paper.")
+        raise Malformed("Enter the server's address. It is in the details that the registrar gave you.")
     return typed if "://" in typed else f"https://{typed}"
 
 
 def _describe_node_error(error: LedgerError) -> ErrorMessage:
-    """Return the error that the page shows if the node could not be checked."""
     if isinstance(error, VerificationError):
         return ErrorMessage(
-            text=say("The server at this address does not show the ledger that you were invited to."),
+            text=say(
+                "The server at this address could not prove that it belongs to the ledger in your invitation."
+            ),
             todo=say("Call the registrar, and ask for the invitation again."),
         )
     return describe_error(error)
@@ -199,15 +198,15 @@ def _describe_node_error(error: LedgerError) -> ErrorMessage:
 
 @routes.get("", is_free=True)
 def start(office: Office, request: PageRequest) -> Answer:
-    """Lead from the address of the office to the first page."""
+    """Redirect from the office's root URL to the home page."""
     return GoTo("classes")
 
 
 @routes.post("unlock", is_free=True)
 def unlock(office: Office, request: PageRequest) -> Answer:
-    """Open the office with the passphrase, and lead to the page that the user wanted.
+    """Unlock the office with the passphrase, and redirect to the page that the user wanted.
 
-    After a wrong passphrase that page asks again.
+    After a wrong passphrase, that page asks for the passphrase again.
     """
     try:
         office.unlock(next(iter(request.texts("passphrase")), ""))

@@ -16,11 +16,12 @@ routes = Routes()
 
 @routes.form("shared")
 def show_shared(office: Office, request: PageRequest) -> Job:
-    """Ask for the family's number and its agency. Then fetch the records, which are not stored."""
+    """Ask for the number that a family gave the school, and for the agency that keeps the records. Then fetch
+    and show the shared records without storing them."""
     number, agency = request.text("digits"), request.text("agency")
     if not (number and agency):
         return _number_form(office, request)
-    session = yield say("Asking the server")
+    session = yield say("Contacting the server")
     try:
         answer = query(session, number, agency)
         if "ended" in answer:
@@ -37,11 +38,11 @@ def show_shared(office: Office, request: PageRequest) -> Job:
 
 @routes.post("shared/destroyed")
 def confirm_destroyed(office: Office, request: PageRequest) -> Job:
-    """Tell a family that has stopped sharing that the notes about its records are destroyed."""
-    session = yield say("Asking the server")
+    """Report to a family that has stopped sharing that the school has destroyed its notes of the records."""
+    session = yield say("Contacting the server")
     chosen = [asked for asked in QUERIES.read(session.store) if asked.share == request.text("share")]
     report_destroyed(session, chosen)
-    return GoTo("shared", Message(say("The family can now see that your notes are destroyed.")))
+    return GoTo("shared", Message(say("The family can now see that you have destroyed your notes.")))
 
 
 def _number_form(office: Office, request: PageRequest, error: LedgerError | None = None) -> Page:
@@ -57,7 +58,7 @@ def _number_form(office: Office, request: PageRequest, error: LedgerError | None
 
 
 def _agencies(office: Office) -> dict[str, str]:
-    """Return the title of each agency. An agency that has left the ledger still answers for its records."""
+    """Return each agency's title. Former members are included, because they still serve their records."""
     return {
         agency: roster.titles.get(agency, agency)
         for roster in office.view().workspace.rosters()

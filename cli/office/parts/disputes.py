@@ -1,4 +1,4 @@
-"""Shows the objections of families beside their records and on the first page."""
+"""Prepares families' objections for display beside the disputed records and on the home page."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pledger.workspace.reports.view import WorkspaceView
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisputedRecord:
-    """A record that the family calls wrong, in words."""
+    """A record that the family has disputed, with the texts that pages show about it."""
 
     page: str
     """The page on which the user corrects the record or answers the family."""
@@ -40,13 +40,17 @@ class DisputedRecord:
         """The family's objection, and the school's answer."""
         text = say("The family says that this is wrong.")
         if self.right:
-            text = say("The family says: {right} is right, not {value}.", self.right, self.value)
+            text = say(
+                "The family says that the mark should be {right}, not {value}.", self.right, self.value
+            )
         if self.is_unwanted:
-            text = say("The family asks you to take this record back.")
+            text = say("The family asks you to withdraw this record.")
         elif self.wrong_field:
-            text = say("The family says that this is wrong: {field}.", word(self.wrong_field, "wrong_field"))
+            text = say(
+                "The family says that this detail is wrong: {field}.", word(self.wrong_field, "wrong_field")
+            )
         if self.answered_on:
-            text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))
+            text += " " + say("Reply sent on {day}: the record is correct.", day(self.answered_on))
         return text
 
 

@@ -1,1 +1,1 @@
-"""The server, the lock and the worker. Nothing here knows a page."""
+"""The web server, the passphrase lock and the background jobs. Nothing here depends on a page."""

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from cli.office.run import run_office
-from cli.office.web.access import FILE, address_in, held_alone
+from cli.office.web.access import FILE, address_in, lock_single_instance
 from cli.terminal.options import now
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.memory_ledger import World
@@ -25,7 +25,7 @@ from tests.support.office_client import OfficeClient
 from tests.support.source_texts import ROOT
 from tests.support.staff_workspace import PASSPHRASE, connected
 
-BARRED = "Open it by its icon"
+BARRED = "Start the program from its icon"
 NOBODY = 65534
 
 
@@ -110,7 +110,7 @@ def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
     is_held, ready = threading.Event(), threading.Event()
 
     def end_slowly() -> None:
-        with held_alone(home):
+        with lock_single_instance(home):
             is_held.set()
             ready.wait(DEADLINE_S)
 
@@ -118,7 +118,7 @@ def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
     thread.start()
     assert is_held.wait(DEADLINE_S)
     threading.Timer(0.3, ready.set).start()
-    with held_alone(home) as running:
+    with lock_single_instance(home) as running:
         assert (running, ready.is_set()) == ("", True)
     thread.join()
 
@@ -221,7 +221,7 @@ def test_pages_are_not_cached_and_load_nothing_foreign(office: OfficeClient) -> 
 
 def test_the_requested_page_opens_after_the_right_passphrase(office: OfficeClient) -> None:
     office.get("classes")
-    assert "Your passphrase" in office.press("Open", passphrase="wrong horse battery")
+    assert "Enter your passphrase" in office.press("Open", passphrase="wrong horse battery")
     assert "Check capital letters" in office.text
     assert "staff.key" not in office.text
     assert "Passphrase" in office._go("GET", office.url), "a browser opens its tabs again"
