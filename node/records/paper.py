@@ -47,7 +47,7 @@ from node.contents.admission import MISFILED_ALIAS, misfiled_chain
 from node.record_store.datakeys import Random
 from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
-from node.records.links import Links
+from node.records.links import LINKS_MAX, Links
 from node.records.proposals import Proposals
 from node.records.read import RecordAccess
 from pledger.protocol.environment import HOUR_MS
@@ -308,7 +308,7 @@ class PaperRequests:
         audience = Anybody(given_by=self.access.admission().scopes_of(author))
         records = Links(access=self.access).add(asked, pseudonym, "", hour // _HOURS_A_DAY, audience)
         if records is None:
-            raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
+            raise _refused(_NO_CERTIFICATE)
         self.access.note_confirmed(asked, author, records, hour)
         return {}
 
@@ -361,6 +361,11 @@ _LEAVING_STAYS = Sentence(
     "never destroyed, because it protects a child who has moved away"
 )
 _NOT_LIVE = Sentence("the record that this request refers to has been corrected or withdrawn, or is unknown")
+_NO_CERTIFICATE = Sentence(
+    "the certificate cannot be made: one of its records can no longer be shown to others, or this child "
+    "already has {most} certificates. Reload the page to see the current records",
+    LINKS_MAX,
+)
 _TOO_MANY_WAIT = Sentence(
     "{most} of your requests are already waiting for confirmation: ask a colleague to confirm some first",
     WAITING_MAX,
