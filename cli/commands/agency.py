@@ -77,8 +77,8 @@ from pledger.errors import Usage
 @click.argument("agency")
 @click.option("--title", required=True, help="The name by which families know the agency.")
 @click.option("--ledger", required=True, help="Name of the ledger, the same for all its agencies.")
-@click.option("--url", required=True, help="Where the other agencies reach this node.")
-@click.option("--listen", help="Address and port to bind, if not those of --url.")
+@click.option("--url", required=True, help="The URL at which the other agencies reach this node.")
+@click.option("--listen", help="Address and port to listen on. Default: taken from --url.")
 @click.option(
     "--root-key", "root_key_file", type=FILE, help="Where to write the root key; otherwise into --dir."
 )
@@ -96,7 +96,7 @@ def new(
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Make an agency: its directory, its configuration, the node's keys and the root key."""
+    """Create an agency: its directory, its configuration, the node's keys and the root key."""
     if root_key_file is not None:
         check_new_key_file(root_key_file)
     plan = plan_agency(
@@ -114,11 +114,11 @@ def new(
     is_on_server = made.is_root_key_on_server
     output.show(
         public_value(made.public) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
-        f"made agency {agency} in {directory}",
+        f"created agency {agency} in {directory}",
         f"  the root key is {plan.root_key_file}: keep it and its passphrase away from the server, "
         "in two copies",
         *(
-            ["  warning: that is the node's own disk, and no stick: move the file now"]
+            ["  warning: the root key is on the node's own disk: move it to a USB drive now"]
             if is_on_server
             else []
         ),
@@ -140,7 +140,7 @@ def passphrase(
 ) -> None:
     """Change the passphrase of the node's keys, or of the key files that are named, such as the root key.
 
-    A copy of the keys that was made before opens with the old passphrase.
+    Existing copies of the key files still open with the old passphrase.
     """
     plan = plan_passphrase_change(directory, files)
     if files:
@@ -161,7 +161,7 @@ def passphrase(
         if plan.is_root
         else "  next: make a backup"
         if is_stored
-        else "  next: write it into /var/lib/pledger/AGENCY.passphrase, restart the service, make a backup",
+        else "  next: save it in /var/lib/pledger/AGENCY.passphrase, restart the service and make a backup",
     )
 
 
@@ -171,18 +171,18 @@ def passphrase(
     "pledger agency card --rotate witness --rotate node -o card.draft",
 )
 @click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to replace.")
-@click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of one more registrar.")
+@click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of a registrar to add.")
 @click.option(
     "--drop-registrar", "drop", multiple=True, type=HEX32, help="Public key of a registrar to remove."
 )
 @click.option(
     "--void-from",
     type=LOG_PLACE,
-    help="Cancel the grants that the removed registrars made from this place on.",
+    help="Cancel the grants that the removed registrars made from this position in the log onwards.",
 )
 @click.option("--url", "urls", multiple=True, help="The node's new URL.")
 @click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
-@click.option("-o", "target", type=FILE, help="The draft, for `pledger agency sign`.")
+@click.option("-o", "target", type=FILE, help="Write the draft to this file, for `pledger agency sign`.")
 @click.option(
     "--root-key",
     "key_file",
@@ -205,16 +205,17 @@ def card(
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Draft the agency's next card, and put the new keys that it names into the key files.
+    """Draft the agency's next card (its certificate of keys and addresses), and store any new keys in the key
+    files.
 
-    The keys in force stay in the files, so nothing changes until the card is in the log.
+    The current keys stay in the files, so nothing changes until the card is in the log.
     """
     ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
     if (target is None) == (key_file is None):
         raise Usage("give either --root-key FILE, to sign and post the card now, or -o FILE for a draft")
     if key_file and ours:
         raise Usage(
-            "the node has to read its new keys before the card is posted: give -o FILE, not --root-key"
+            "the node must load its new keys before the card is posted: use -o FILE instead of --root-key"
         )
     if listen and not (urls and key_file):
         raise Usage("give --listen only with --url and --root-key; otherwise write it into node.toml")
@@ -235,7 +236,7 @@ def card(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
         _card_table(plan.before, following),
-        *([f"  start the node again now: it then reads the new {ours} key"] if ours else []),
+        *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
         f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
         f"{registrar_options(following)}",
     )
@@ -244,7 +245,7 @@ def card(
 @command("sign", "pledger agency sign card.draft --root-key /media/stick/root.key -o card.entry")
 @click.argument("draft", type=EXISTING_FILE)
 @click.option("--root-key", "key_file", required=True, type=EXISTING_FILE, help="The agency's root key file.")
-@click.option("-o", "target", required=True, type=FILE, help="The signed card.")
+@click.option("-o", "target", required=True, type=FILE, help="Write the signed card to this file.")
 @registrar_option
 @root_passphrase_option
 def sign(
@@ -266,7 +267,7 @@ def sign(
 
 @command("post", "pledger agency post card.entry")
 @click.argument("entry_file", type=EXISTING_FILE)
-@click.option("--url", help="The node, if not at the URL in node.toml.")
+@click.option("--url", help="The node's URL. Default: the URL in node.toml.")
 @directory_option
 def post(entry_file: Path, url: str | None, directory: Path) -> None:
     """Send an entry that the root key signed to the node, which appends it to the log."""
@@ -274,14 +275,24 @@ def post(entry_file: Path, url: str | None, directory: Path) -> None:
     _show_posted(config, post_entry_file(config, entry_file, url))
 
 
-COMMANDS = [group("agency", "Make an agency, and issue its cards.", new, card, sign, post, passphrase)]
+COMMANDS = [
+    group(
+        "agency",
+        "Create an agency, and change its keys, addresses and passphrases.",
+        new,
+        card,
+        sign,
+        post,
+        passphrase,
+    )
+]
 
 
 def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
     """Print where the log has an entry, what a new address means for everybody, and what to type next."""
     output.show(
         {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
-        f"sequenced at index {posted.index} of the log of {config.agency}; it applies from now on",
+        f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
         *tables,
         *(_move_lines(config, posted.new_url) if posted.new_url else ()),
         f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
@@ -291,10 +302,10 @@ def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
 def _move_lines(config: Config, url: str) -> Iterator[str]:
     yield f"  the address is now {url}, also in node.toml"
     if len(load_rosters(config)[0][-1].agencies) > 1:
-        yield "  the node tells the other agencies, and staff learn it from them"
+        yield "  the node notifies the other agencies, and staff computers get the new address from them"
     else:
-        yield f"  if the old address is dead, each member of staff types: pledger join {url}"
-    yield "  slips, links and awards made so far have the old address: keep it working, or hand out new ones"
+        yield f"  if the old address no longer works, each member of staff must run: pledger join {url}"
+    yield "  existing slips, links and awards still use the old address: keep it working, or reissue them"
     yield f"  next: {NodeCommands(config.directory).restart}"
 
 
@@ -315,7 +326,7 @@ def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str,
         earlier = [value for card in old for value in _card_values(card)[what]]
         yield from ((what, value, earlier) for value in values)
     for key, place in following.void_from.items():
-        yield "grants end that were made by", f"{key.hex()} since {place.era}:{place.index}", []
+        yield "cancel the grants made by", f"{key.hex()} since {place.era}:{place.index}", []
 
 
 def _card_values(card: Card) -> dict[str, list[str]]:

@@ -68,22 +68,24 @@ def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated
 
 @command("backup", "pledger node backup --to /backup --keys /media/apart")
 @directory_option
-@click.option("--to", "folder", required=True, type=FOLDER, help="The folder for backups, one file each.")
+@click.option(
+    "--to", "folder", required=True, type=FOLDER, help="The folder for backups. Each backup is one file."
+)
 @_keys_option()
 @click.option(
     "--keep",
     type=click.IntRange(min=1),
     default=KEEP,
     show_default=True,
-    help="How many backups stay in the folder, with the new one.",
+    help="How many backups to keep in the folder, including the new one.",
 )
 @passphrase_option
 @as_folder_owner
 def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase_file: Path | None) -> None:
     """Back up a node, even while it runs, and update the copy of its keys.
 
-    The file is encrypted, and opens only with the keys. 30 days after an erasure, older backups no longer
-    open.
+    The backup is encrypted, and can only be opened with the copy of the keys. 30 days after records are
+    erased, backups made before the erasure can no longer be opened.
 
     All data is checked first, and the file is read back. Only then are older backups deleted.
     """
@@ -97,7 +99,8 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
     size = target.stat().st_size
     remarks = [*root_key_warnings(config.directory / "keys"), *place_warnings(config, (folder, keys))]
     remarks += [
-        f"{directory / damage.name} is damaged or gone: its last copy stays" for damage in done.left_out
+        f"{directory / damage.name} is damaged or missing: its last good copy was kept"
+        for damage in done.left_out
     ]
     removed = list(map(str, done.removed))
     output.show(
@@ -125,12 +128,24 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
     "--check",
     "is_check",
     is_flag=True,
-    help="Restore into a temporary folder, verify everything, keep nothing.",
+    help="Only test the backup: restore it into a temporary folder, verify everything, and delete that "
+    "folder.",
 )
-@click.option("--root-key", type=EXISTING_FILE, help="Open the new era too: the agency's root key file.")
-@click.option("--from", "url", metavar="URL", help="If nothing is left: the node of another agency.")
+@click.option(
+    "--root-key",
+    type=EXISTING_FILE,
+    help="The agency's root key file. With it, the command also starts the log's new era.",
+)
+@click.option(
+    "--from",
+    "url",
+    metavar="URL",
+    help="URL of another agency's node to rebuild from, if you have nothing left but the root key.",
+)
 @click.option("--ledger", "ledger_id", type=HEX32, help="With --from: the ledger id.")
-@click.option("--listen", help="With --from: address and port to bind, if not those of the agency's card.")
+@click.option(
+    "--listen", help="With --from: address and port to listen on. Default: taken from the agency's card."
+)
 @ignore_copy_option
 @passphrase_option
 @root_passphrase_option
@@ -150,13 +165,14 @@ def restore_node(
     root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
-    """Restore a node from a backup, or without a backup from its root key.
+    """Restore a node from a backup or, if there is no backup, with its root key.
 
-    Without FILE the node gets new keys and a new passphrase, its log comes back from the other agencies, and
-    staff send the contents again. With --check the command only tests whether a backup would work.
+    Without FILE the node gets new keys and a new passphrase, its log is downloaded from the other agencies,
+    and staff upload the contents of their records again. With --check the command only tests whether a backup
+    can be restored.
     """
     if directory is None and not is_check:
-        raise Usage("give either --check, or the folder with --dir")
+        raise Usage("give --dir with the folder to restore into, or --check to test the backup")
     if (file is None) != (keys is None):
         raise Usage("a backup opens only with the copy of its keys: give FILE and --keys, or neither")
     if is_check or directory is None:
@@ -168,7 +184,7 @@ def restore_node(
     check_stopped(directory)
     root_key = root_key or ask_root_key_file()
     if ignores_copy and root_key is None:
-        raise Usage("only the holder of the root key can ignore another copy: add --root-key")
+        raise Usage("--ignore-other-copy requires the root key: add --root-key")
     root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
     restoring = _Restoring(
         directory=directory, passphrase_file=passphrase_file, ignores_copy=ignores_copy, yes=yes
@@ -186,7 +202,7 @@ def restore_node(
             url, ledger_id, root.signer.public_key, directory, listen, ignores_copy=ignores_copy
         )
         restoring.with_new_keys(
-            root, f"  {FILE_NAME} is new: write your own settings into it again, such as proxies"
+            root, f"  {FILE_NAME} was recreated: add your own settings again, such as proxies"
         )
 
 
@@ -218,7 +234,7 @@ class _Restoring:
         is_closed = has_left(config.agency, load_rosters(config)[0])
         if root is None or is_closed:
             command = commands.start if is_closed else f"pledger repair --dir {commands.folder}"
-            next_step = f"  what comes next: {command}"
+            next_step = f"  next: {command}"
             output.show({"directory": str(self.directory), "made": made}, *lines, next_step)
         else:
             self._continue(RESTORED, root, passphrase, lines, is_whole=False)
@@ -240,9 +256,10 @@ class _Restoring:
             f"{config.agency} has new keys",
             _left_over_line(plan.lost_name),
             f"  if the passphrase is new, write it into {config.directory}.passphrase",
-            "  the next backup replaces the copy of the old keys; older backups open only with that copy",
-            "  once the node runs, grant each member of staff the rights again (pledger staff grant); then "
-            "they open pledger office, which sends the contents again",
+            "  the next backup overwrites the copy of the old keys, without which older backups cannot be "
+            "opened",
+            "  once the node is running, grant all staff their rights again (pledger staff grant); when they "
+            "open pledger office, it uploads their records again",
             *more_lines,
         ]
         self._continue(KEYS_LOST, root, passphrase, lines, is_whole=is_whole)
@@ -257,12 +274,12 @@ class _Restoring:
         output.show(
             {"directory": str(self.directory), "origin": str(origin)},
             *lines,
-            f"  it goes on as {origin}: {NodeCommands(self.directory).start}",
+            f"  the log continues as {origin}; start the node: {NodeCommands(self.directory).start}",
         )
 
 
 def _left_over_line(lost_name: str) -> str:
-    return f"  no erasure reaches the old files in {lost_name}: the doctor says how to destroy them"
+    return f"  erasures do not affect the old files in {lost_name}: to delete them, see pledger node doctor"
 
 
 def _check_backup(file: Path, keys: Path, directory: Path | None, passphrase_file: Path | None) -> None:
@@ -276,7 +293,7 @@ def _check_backup(file: Path, keys: Path, directory: Path | None, passphrase_fil
         found = check_backup(file, keys, passphrase, step)
     held, missing = found.records["held"], found.records["missing"]
     is_false = found.report.verdict == "failed"
-    verdict = "contains false data: keep it, and restore another backup" if is_false else "can be restored"
+    verdict = "failed verification (keep it, and restore another backup)" if is_false else "can be restored"
     problems = [f"{problem.log or '-'}: {problem}" for problem in found.report.problems]
     output.show(
         {
@@ -287,8 +304,8 @@ def _check_backup(file: Path, keys: Path, directory: Path | None, passphrase_fil
             "report": found.report.value(),
         },
         f"{file} of {_time_text(found.made)} UTC {verdict}: {found.origin} has {found.size} entries",
-        f"  {held} records open, {found.records['erased']} are erased, {missing} are missing",
-        f"  all logs in it: {found.report.verdict}",
+        f"  records: {held} decrypted, {found.records['erased']} erased, {missing} missing",
+        f"  verdict on all its logs: {found.report.verdict}",
         *(f"  {problem}" for problem in problems),
     )
     if is_false:
@@ -312,7 +329,7 @@ def _time_text(seconds: int) -> str:
     "--key-store",
     type=ADDRESS,
     default="",
-    help="A second empty database for the keys, best on another server.",
+    help="A second empty database for the keys, preferably on another server.",
 )
 @as_folder_owner
 def copy(directory: Path, log_store: str, key_store: str) -> None:
@@ -327,7 +344,7 @@ def copy(directory: Path, log_store: str, key_store: str) -> None:
     output.show(
         {"rows": rows, "left": [str(config.log_database), str(config.keys_database)]},
         f"copied {rows} rows and compared them; start the node again: {NodeCommands(directory).start}",
-        f"  once it runs, destroy what is left in {old_databases}: erasures do not reach those copies",
+        f"  once it is running, delete the old databases {old_databases}: erasures do not affect them",
     )
 
 

@@ -211,7 +211,7 @@ class DemoRun:
             raise KeyboardInterrupt
         if exit_code != code:
             raise StoreError(
-                "pledger {words} ended with {returncode}: {said}", typed, exit_code, remarks.getvalue()
+                "pledger {words} exited with code {returncode}: {said}", typed, exit_code, remarks.getvalue()
             )
         answer: dict[str, Any] = json.loads(printed.getvalue())
         return answer
@@ -255,7 +255,9 @@ class DemoRun:
         for name, process in self.processes.items():
             if process.poll() is not None:
                 lines = (self.directory / f"{name}.log").read_text("utf-8", "replace").splitlines()
-                raise StoreError("the node of {agency} has ended: {lines}", name, " / ".join(lines[-3:]))
+                raise StoreError(
+                    "the node of {agency} has stopped unexpectedly: {lines}", name, " / ".join(lines[-3:])
+                )
 
     def wait(self, what: str, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
         """Wait until ``is_done`` returns true. Raises `StoreError` after ``timeout_s``, or if a process
@@ -296,10 +298,11 @@ class DemoRun:
     "--record-schema",
     "country_name",
     type=click.Choice(list(COUNTRIES)),
-    help="Whose kinds of records and sample lists to use. Default: england in English, russia in Russian.",
+    help="The country whose kinds of records and sample lists are used. Default: england in English, russia "
+    "in Russian.",
 )
 def demo(directory: Path | None, keep_running: bool, country_name: str | None) -> None:
-    """Show a real run: found a ledger of three agencies, fill it, and verify it offline."""
+    """Run a demonstration: create a ledger of three agencies, fill it with records, and verify it offline."""
     target = (directory or Path(tempfile.mkdtemp(prefix="pledger-demo-"))).absolute()
     if target.exists() and any(target.iterdir()):
         raise Usage("{target} is not empty: give a new directory", target)
@@ -389,7 +392,7 @@ def _found_ledger(run: DemoRun) -> str:
     run.pledger(f"admit {shlex.join(codes)} --yes --dir {founder}")
     for agency in others:
         run.pledger(f"join --yes --dir {agency}")
-        run.tell(f"{agency} was admitted by its check code")
+        run.tell(f"{agency} was admitted to the ledger")
     run.start_nodes(*others)
     create_file(run.directory / "ledger-id", f"{founded['ledger_id']}\n".encode())
     create_file(run.directory / "notice.txt", NOTICE)
@@ -422,7 +425,7 @@ def _record_lists(run: DemoRun, agency: str) -> int:
         form = " --set kind=subject_result --set columns=exact" if "grades.csv" in Path(path).name else ""
         imported = run.pledger(f"import {path}{form} --yes --home {home}")
         records += imported["recorded"]
-        run.tell(f"{agency}: imported {imported['recorded']} of {imported['kind']} from {Path(path).name}")
+        run.tell(f"{agency}: imported {imported['recorded']} records from {Path(path).name}")
     return records
 
 
@@ -435,7 +438,7 @@ def _record_five_years(run: DemoRun) -> int:
         sample.record_years(Workspace(home, passphrase=passphrase), pupil, name, NOTICE)
         for name, home in WORKSPACES_OF_PUPIL.items()
     )
-    run.tell(f"school, club and music school recorded five years of one pupil from Python: {records} records")
+    run.tell(f"a school, a club and a music school recorded five years of one pupil: {records} records")
     return records
 
 
@@ -469,7 +472,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
         )
 
     run.wait("the copies and their cosignatures", is_certified)
-    run.tell("each node holds all three logs, each cosigned by a quorum up to its end")
+    run.tell("every node has copied all three logs, and a quorum has cosigned every entry")
     return sizes
 
 
@@ -486,14 +489,14 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
     run.start_nodes(RESTORED)
     fields = f"title={run.country.race} level=school result=Gold date=2026-11-12"
     appended = run.pledger(f"append sport_award {fields} --pupil sp-01 --home {clerk}")
-    run.tell(f"{RESTORED}: appended one sport_award by hand")
+    run.tell(f"{RESTORED}: recorded one more sports award")
     sizes = _wait_until_certified(run, {RESTORED: appended["entries"][0]["index"] + 1})
     run.stop(*run.urls)
     shutil.rmtree(data)
     system.move(backup, data)
     run.start_nodes(RESTORED, alone=True)
     _make_clerk(run, RESTORED, colleague, run.country.schools[RESTORED])
-    run.tell(f"{RESTORED}: restored from the backup and forced to go on: its log forks")
+    run.tell(f"{RESTORED}: restored from an old backup and forced to keep writing, so its log forks")
     run.start_nodes("district", "centre")
 
     def has_evidence(agency: str) -> bool:
@@ -505,12 +508,12 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
     exported = run.pledger(f"repair export {RESTORED} --url {run.urls['district']} -o {RESTORED}.fork")
     evidence = exported["bytes"]
     run.tell(
-        f"district found the fork: {RESTORED} signed two different logs ({evidence} bytes of evidence). "
+        f"district found the fork: {RESTORED} signed two different histories ({evidence} bytes of evidence). "
         f"The log demo/{RESTORED}/1 is closed"
     )
     opened = run.pledger(f"repair --yes --dir {RESTORED}")
     kept, moved, rejected = opened["kept"]["size"], opened["moved"], opened["rejected"]
-    run.tell(f"{opened['origin']} opened: {kept} entries kept, {moved} moved, {rejected} rejected")
+    run.tell(f"repaired as {opened['origin']}: {kept} entries kept, {moved} moved, {rejected} rejected")
     # the other agencies adopt the new card, each by an entry in its own log
     sizes = {agency: size + 1 for agency, size in sizes.items()} | {RESTORED: 1 + moved}
     run.pledger(f"outbox send --home {clerk}")  # gives the node the record that the backup lacked
@@ -559,8 +562,8 @@ def _let_family_decide(run: DemoRun) -> str:
         enter_form("withdraw", record=share)
         enter_form("erase", kinds=[AWARD], period="")
     run.tell(
-        f"the family of {run.country.pupil} let centre see {len(shared_records)} records, "
-        "ended that, and asked to have them erased"
+        f"the family of {run.country.pupil} shared {len(shared_records)} records with centre, "
+        "stopped sharing, and asked to have them erased"
     )
     _wait_until_certified(run, {"district": size + 1})
     return slip.link
@@ -574,7 +577,7 @@ def _verify(run: DemoRun, ledger_id: str) -> tuple[dict[str, int], str]:
     run.tell(f"exported {dossier} ({dossier.stat().st_size} bytes)")
     report = run.pledger(f"verify dossier.zip --ledger {ledger_id} --level certified")
     logs = {log["origin"]: log["size"] for log in report["logs"]}
-    run.tell(f"verified offline at level certified: {report['entries']} entries in {len(logs)} logs")
+    run.tell(f"verified offline, with cosignatures: {report['entries']} entries in {len(logs)} logs")
     data = bytearray(dossier.read_bytes())
     place = data.index(b"log/district/1/tile/entries/000") + 2000
     data[place] ^= 1
@@ -582,7 +585,7 @@ def _verify(run: DemoRun, ledger_id: str) -> tuple[dict[str, int], str]:
     report = run.pledger(f"verify tampered.zip --ledger {ledger_id}", output.FAILED)
     problem = report["problems"][0]
     text = f"{problem['code']} in {problem['log']} at index {problem['index']}: {problem['text']}"
-    run.tell(f"byte {place} flipped in a copy: {report['verdict']}: {text}")
+    run.tell(f"changed byte {place} in a copy of the dossier: verification {report['verdict']}")
     return logs, text
 
 
@@ -621,7 +624,7 @@ def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
     with_passphrase = f"PLEDGER_PASSPHRASE_FILE={folder}/passphrase {pledger}"
     school, portfolio = run.country.schools["district"].about.title, value["portfolio"]
     running = [
-        "The nodes keep running; Ctrl-C ends them.",
+        "The nodes keep running; Ctrl-C stops them.",
         "",
         f"A pupil's portfolio; the family's digits are {portfolio['digits']}:",
         f"  {portfolio['url']}",
@@ -641,10 +644,10 @@ def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
         f"Three agencies recorded {value['records']} records in {value['seconds']} s, "
         "and nobody had to trust anybody.",
         Table(columns=["log", "entries"], rows=list(value["logs"].items())),
-        f"One node was restored and forked: {fork['evidence_bytes']} bytes proved its fork. "
-        "It went on in a new log, and no entry was lost.",
-        "A family showed its awards to another agency, ended that, and asked to have them erased.",
-        f"One flipped byte was named: {changed}",
+        f"A restored node forked its log, and {fork['evidence_bytes']} bytes of evidence proved it. "
+        "The log was repaired, and no entry was lost.",
+        "A family shared its awards with another agency, stopped sharing, and asked to have them erased.",
+        f"The verifier detected a single changed byte: {changed}",
         f"Everything is in {run.directory}: dossier.zip, ledger-id, commands.txt, a directory per agency.",
         "Try next:",
         f"  {pledger} verify {folder}/dossier.zip --ledger {value['ledger_id']} --level certified",

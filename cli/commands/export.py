@@ -97,7 +97,8 @@ class _GatheredLogs:
     "urls",
     type=ADDRESS,
     multiple=True,
-    help="A node (or invitation, directory, dossier, URL) to copy; otherwise this computer's ledger.",
+    help="Where to copy from: a node's URL, an invitation, a folder or a dossier. Default: this computer's "
+    "ledger.",
 )
 @click.option(
     "-o",
@@ -105,9 +106,11 @@ class _GatheredLogs:
     required=True,
     type=ADDRESS,
     metavar="FILE.zip|FOLDER",
-    help="A dossier, a folder, or an object store such as s3://ledger/tree.",
+    help="Where to write: a dossier (.zip), a folder, or an object store such as s3://ledger/tree.",
 )
-@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
+@click.option(
+    "--ledger", "ledger_id", type=HEX32, help="The expected ledger id. Any other ledger is refused."
+)
 @home_option
 def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path) -> None:
     """Copy every log of a ledger into one file (a dossier) that anyone can verify offline, or into a folder.
@@ -115,8 +118,8 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path
     A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
     a schedule. Any web server or object store can serve that folder; pledger verify takes its address.
 
-    The command fails if two sources, or a source and the folder, have different histories of a log, or if
-    an agency has gone back. The folder loses nothing.
+    The command fails if two sources, or a source and the folder, have different histories of a log, or if an
+    agency has rolled its log back. Nothing is ever deleted from the folder.
     """
     urls = urls or [str(own_invitation(home, Sentence("add --from with an invitation or a node's address")))]
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
@@ -126,7 +129,7 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path
     output.show(
         {**value, "ledger_id": gathered.ledger_id.hex(), "missing": gathered.missing},
         written,
-        *(f"  without the log of {name}: no source has it" for name in gathered.missing),
+        *(f"  the log of {name} is missing: no source has it" for name in gathered.missing),
         f"  verify it anywhere: pledger verify {as_typed([target])} --ledger {gathered.ledger_id.hex()}",
     )
     if gathered.missing:
@@ -148,12 +151,15 @@ def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple
     result = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
     if result.rewrites:
         raise Rewritten(
-            "{problem}. Both are kept in {folder}", joined("; ", result.rewrites.values()), target
+            "{problem}. Both histories are saved in {folder}", joined("; ", result.rewrites.values()), target
         )
     for origin in result.behind:
         if gathered.source.is_own_node(origin.agency):
             raise Rewritten(
-                "{origin}: its own node lacks entries that it has signed; {folder} keeps them", origin, target
+                "{origin}: the agency's own node no longer has entries that it signed earlier; they are "
+                "still in {folder}",
+                origin,
+                target,
             )
         output.remark(say("note: {origin}: the source lacks entries that {folder} has", origin, target))
     value = {"published": target, "new_files": result.files, "behind": list(map(str, result.behind))}
@@ -241,7 +247,10 @@ def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin
 
 
 def _disagreement(problem: object) -> Rewritten:
-    return Rewritten("{problem}. Export both sources into one folder, one after the other", problem)
+    return Rewritten(
+        "{problem}. To keep both versions, export the sources into the same folder, one after the other",
+        problem,
+    )
 
 
 def _count_fork_files(source: Source, origin: Origin) -> int:

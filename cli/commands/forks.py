@@ -14,7 +14,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.answer import Part, Table
-from cli.terminal.fork_verdict import explanation, fork_value
+from cli.terminal.fork_verdict import BRANCH_COLUMNS, KEY_NOT_PERSON, branch_row, explanation, fork_value
 from cli.terminal.options import FILE, command, directory_option
 from ledger.errors import MissingData
 from ledger.forks.evidence import accused_key, parse_evidence
@@ -30,7 +30,7 @@ url_option = click.option("--url", help="Ask the node at this URL instead of rea
 @url_option
 @directory_option
 def list_command(url: str | None, directory: Path) -> None:
-    """List the logs that have forked, as far as this node knows. Exit code 3: there are some."""
+    """List the forked logs that this node knows of. Exits with code 3 if there are any."""
     forks = known_forks(url, directory)
     rows = [
         (
@@ -58,14 +58,17 @@ def list_command(url: str | None, directory: Path) -> None:
 @url_option
 @directory_option
 def show(log: str, url: str | None, directory: Path) -> None:
-    """Describe one fork: which key, where the branches part, which entries are contested, what to do."""
+    """Describe a fork: which key signed it, where the branches diverge, which entries are contested, and what
+    to do."""
     fork = _find_fork(log, known_forks(url, directory))
     output.show(fork.value, *_describe_fork(fork))
 
 
 @command("export", "pledger repair export district:1 -o district.fork")
 @click.argument("log", metavar="AGENCY[:ERA]")
-@click.option("-o", "target", required=True, type=FILE, help="The evidence: one file under 4 KiB.")
+@click.option(
+    "-o", "target", required=True, type=FILE, help="Write the evidence to this file (less than 4 KiB)."
+)
 @url_option
 @directory_option
 def export(log: str, target: Path, url: str | None, directory: Path) -> None:
@@ -73,7 +76,9 @@ def export(log: str, target: Path, url: str | None, directory: Path) -> None:
     fork = _find_fork(log, known_forks(url, directory))
     if not fork.evidence:
         raise MissingData(
-            "{origin}: a checkpoint without its leaves proves nothing: there is no evidence yet", fork.origin
+            "{origin}: there is no evidence of a fork yet, because the entries of the conflicting "
+            "checkpoint are missing",
+            fork.origin,
         )
     raw = fork.evidence[0]
     replace_file(target, raw, mode=PUBLIC_MODE)
@@ -103,26 +108,21 @@ def _describe_fork(report: ForkReport) -> Iterator[Part]:
     """Yield lines and a table that explain a forked log to operators: evidence, branches, and next steps."""
     for fork in map(parse_evidence, report.evidence[:1]):
         yield f"{report.origin} has forked: {explanation(fork)}"
-        yield "  it accuses a key, not a person: a cloned or restored machine and a thief look the same"
+        yield f"  {KEY_NOT_PERSON}"
     if not report.evidence:
         yield (
-            f"{report.origin}: {report.unexplained} checkpoints whose entries nobody shows; "
-            "no fork is proven yet"
+            f"{report.origin}: no fork is proven yet; conflicting checkpoints whose entries no node has "
+            f"supplied: {report.unexplained}"
         )
     if report.contested_from is not None:
-        yield f"  contested: every entry from index {report.contested_from} on; earlier entries are not"
-    fields = ("size", "parts_at", "certified_size", "status")
-    rows = [
-        [branch["name"][:16] or "main", *(branch.get(name, "") for name in fields)]
-        for branch in report.branches
-    ]
-    yield Table(columns=["branch", "entries", "parts at", "certified", "is"], rows=rows)
+        yield f"  contested: every entry from index {report.contested_from} onwards"
+    yield Table(columns=BRANCH_COLUMNS, rows=list(map(branch_row, report.branches)))
     if not report.is_open:
-        yield "  repaired: a later era continues the log; the rest of this era is closed or late"
+        yield "  repaired: the log continues in a later era, and the other branches of this era do not count"
         return
     if report.newest == report.origin:
-        yield f"  what to do: {report.origin.agency} types on its node: pledger repair"
+        yield f"  what to do: the operator of {report.origin.agency} runs pledger repair"
     else:
-        yield f"  {report.newest} is open, and repairs the fork when enough agencies have cosigned it"
-        yield f"  if that takes long, {report.origin.agency} looks for the reason: pledger node doctor"
+        yield f"  {report.newest} has started; the fork is repaired once enough agencies have cosigned it"
+        yield f"  if that takes long, the operator of {report.origin.agency} runs pledger node doctor"
     yield "  no other log is affected; no entry is lost: both branches are kept and served"

@@ -71,14 +71,19 @@ class _SchoolOptions:
     "--record-schema",
     "schema_source",
     metavar="COUNTRY|FILE",
-    help="The kinds of records: england, russia, or a JSON file; otherwise by the language.",
+    help="The kinds of records: england, russia, or a JSON file. Default: england in English, russia in "
+    "Russian.",
 )
 @click.option("--school", metavar="CODE", help="Code of the school; otherwise made from its name.")
 @click.option("--school-title", metavar="TEXT", help="Name of the school, as families read it.")
 @click.option("--town", metavar="TEXT", help="Town of the school.")
 @click.option("--telephone", metavar="TEXT", help="Telephone of the school's office.")
 @click.option("--until", type=ISO_DATE, help="Last day of your rights; otherwise the end of the school year.")
-@click.option("--no-school", is_flag=True, help="Make no workspace here, as on a server: staff join later.")
+@click.option(
+    "--no-school",
+    is_flag=True,
+    help="Do not create a clerk's workspace here, for example on a server. Staff can join later.",
+)
 @home_option
 @passphrase_option
 def init(
@@ -94,13 +99,13 @@ def init(
     passphrase_file: Path | None,
     **typed: Any,
 ) -> None:
-    """Found a ledger of one agency, and make yourself the clerk of a school.
+    """Create a new ledger with one agency, and make yourself the clerk of a school.
 
-    Other agencies and staff can join later. After a failure, type the command again.
+    Other agencies and staff can join later. If the command fails, run it again to continue.
     """
     options = AgencyOptions(**typed)
     if no_school and any((school, school_title, town, telephone, until)):
-        raise Usage("--no-school does not go with options about the school")
+        raise Usage("--no-school cannot be combined with options that describe the school")
     first = _SchoolOptions(
         home=home, code=school, title=school_title, town=town, telephone=telephone, until=until
     )
@@ -153,12 +158,17 @@ def _resume(options: AgencyOptions, school: _SchoolOptions | None) -> FirstClerk
     unfinished, config = setup.read_unfinished(options.directory), load_config(options.directory)
     if unfinished is None or unfinished.invitation:
         raise Usage(
-            "{directory} is an agency already: pledger node run starts its node. To found a second ledger, "
-            "choose another --dir and --home",
+            "{directory} already contains an agency: start its node with pledger node run. To create a "
+            "second ledger, choose another --dir and --home",
             options.directory,
         )
     check_same_agency(options, config)
-    output.remark(say("An earlier attempt has founded the ledger in {path}. Going on.", options.directory))
+    output.remark(
+        say(
+            "An earlier attempt already created the ledger in {path}. Continuing from there.",
+            options.directory,
+        )
+    )
     return None if school is None else _plan_clerk(school, load_rosters(config)[0][-1].record_schema)
 
 
@@ -190,7 +200,7 @@ def _show_plan(plan: AgencyPlan, schema_source: str, clerk: FirstClerk | None) -
             if clerk
             else []
         ),
-        say("To choose otherwise, press Ctrl-C and read pledger init --help."),
+        say("To change these settings, press Ctrl-C and see pledger init --help."),
         "",
     )
 
@@ -199,7 +209,7 @@ def _show_ledger(config: Config, clerk: FirstClerk | None, key_files: list[str])
     """Print the new ledger's details, its present limits, and the next commands to type."""
     invitation = invitation_to(config.url, load_rosters(config)[0])
     as_clerk = clerk and say(
-        "You are the clerk of {unit} until {day}. A consent on paper needs a second person's key.",
+        "You are the clerk of {unit} until {day}.",
         clerk.scope.unit,
         clerk.valid_until,
     )
@@ -221,7 +231,7 @@ def _show_ledger(config: Config, clerk: FirstClerk | None, key_files: list[str])
             config.url,
         ),
         *([as_clerk] if as_clerk else []),
-        say("Nobody witnesses a single agency yet. Staff and other agencies come in by pledger invite."),
+        say("No other agency cosigns your log yet. To add staff or other agencies, run pledger invite."),
         "",
         *key_lines(config.directory, key_files),
         "",

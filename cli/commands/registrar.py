@@ -74,7 +74,7 @@ def agency_options(function: Decorated) -> Decorated:
     """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
     directory = click.Path(path_type=Path, file_okay=False, exists=True)
     for option in (
-        click.option("--node", "url", metavar="URL", help="The node, if not at the URL in node.toml."),
+        click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml."),
         click.option("--agency-dir", type=directory, default=default_directory, help="The agency directory."),
     ):
         function = option(function)
@@ -93,7 +93,8 @@ def agency_options(function: Decorated) -> Decorated:
 @click.option(
     "--kinds",
     required=True,
-    help="Kinds, separated by commas; or all that the role may read or write; or none, to confirm only.",
+    help="Kinds of records, separated by commas; or all, for every kind that the role may read or write; or "
+    "none, for a key that only confirms colleagues' actions.",
 )
 @click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
 @click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
@@ -115,11 +116,11 @@ def grant_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Let the staff KEY read or write some kinds in one role for a school or issuer, from one day to another.
+    """Grant the staff KEY a role at a school or issuer, for a period and for certain kinds of records.
 
-    The key of a school writes in that school's portfolios. The key of an issuer, such as an examination
-    office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
-    it as a salted commitment only.
+    A school's key writes to that school's portfolios. The key of an issuer, such as an examination office or
+    a club, can also add its results to the portfolios of all schools. The public log shows the key and the
+    dates; everything else is stored there only as a salted hash.
     """
     from node.admin.grants import (
         changed_about,
@@ -162,9 +163,9 @@ def grant_command(
 def _advise_second_key(unit: str) -> None:
     output.remark(
         say(
-            "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
-            "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
-            "key, for example to the head teacher (--kinds none)",
+            "{unit} has only one key so far. Some tasks need two people: entering a family's paper consent "
+            "form, issuing an additional slip, and erasing records entered for the wrong child. Grant a "
+            "second key, for example to the head teacher (--kinds none)",
             unit,
         )
     )
@@ -187,8 +188,9 @@ def renew_command(
 ) -> None:
     """Renew all grants of a school or of the agency, with the same roles and kinds.
 
-    Of a key's grants at a school, those that end last are renewed. Revoked keys are left out, and so are void
-    grants, and grants that ended more than 30 days ago. First revoke the keys of staff who have left.
+    If a key has several grants at a school, the grants that expire last are renewed. Revoked keys, void
+    grants and grants that expired more than 30 days ago are skipped. First revoke the keys of staff who have
+    left.
     """
     from cli.terminal.agency_prompts import warn_of_ending_rights
     from node.admin.grants import newest_authority, open_agency
@@ -247,7 +249,7 @@ def _show_renewed(
         scope = grant.scope
         return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
 
-    no_content = say("another registrar granted it, and the node's database cannot be read here")
+    no_content = say("granted by another registrar, and the node's database cannot be read from here")
     left_out = [
         *(value_of(grant) | {"why": translated(why)} for grant, why in plan.left_out),
         *({"key": key.hex(), "school": None, "role": None, "why": no_content} for key in unread),
@@ -285,9 +287,9 @@ def widen_command(
 ) -> None:
     """Let staff who were granted all kinds read everything that their role may read.
 
-    In release 0.1.0, all meant only the kinds that a role writes, so a head could not read marks. A vote on
-    the record schema can leave grants too narrow as well. Role and last day stay the same. Grants of no kind,
-    or of another selection of kinds, do not change.
+    In release 0.1.0, --kinds all covered only the kinds that a role writes, so a head teacher could not read
+    marks. A change of the record schema can also leave grants incomplete. The role and the expiry date stay
+    the same. Grants made with --kinds none, or with a list of kinds, do not change.
     """
     from node.admin.grants import newest_authority, open_agency
 
@@ -325,7 +327,7 @@ def _narrow_table(narrow: Sequence[Widening]) -> Table:
 
 
 def _narrow_parts(narrow: Sequence[Widening]) -> list[Part]:
-    heading = say("These grants are too narrow. They lack the following kinds, which the role may read:")
+    heading = say("These grants lack the following kinds of records, which the role is allowed to read:")
     return [heading, _narrow_table(narrow)] if narrow else []
 
 
@@ -350,7 +352,11 @@ def _advise_widening(
 
 @command("revoke", "pledger staff revoke KEY")
 @click.argument("key", type=HEX32)
-@click.option("--suspect-from", type=LOG_PLACE, help="Entries of the key from here on are marked suspect.")
+@click.option(
+    "--suspect-from",
+    type=LOG_PLACE,
+    help="Mark the key's entries as suspect from this position in the log onwards.",
+)
 @agency_options
 @passphrase_option
 @as_folder_owner
@@ -393,17 +399,21 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
 
 @command("list", "pledger staff list", "pledger staff list --school school-1")
 @click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
-@click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
-@click.option("--node", "url", metavar="URL", help="Another URL of the node.")
+@click.option(
+    "--agency-dir", type=FOLDER, help="The agency's directory. Use it to list the grants as a registrar."
+)
+@click.option("--node", "url", metavar="URL", help="The node's URL, if it differs from the configured one.")
 @home_option
 @passphrase_option
 @as_folder_owner
 def list_command(
     school: str | None, agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None
 ) -> None:
-    """Show who was granted and revoked, from the node's database, or else from the checked public log.
+    """List the staff keys with their grants and revocations, from the node's database or else from the
+    verified public log.
 
-    School and role need the passphrase. Staff see them only for the rights in force at their school.
+    Showing the school and role requires the passphrase. Staff see these only for current rights at their own
+    school.
     """
     agency = None
     if agency_dir:
@@ -450,7 +460,10 @@ def list_command(
         },
         Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
         if rows
-        else say("{agency} has not granted any keys yet: pledger invite", target.agency),
+        else say(
+            "{agency} has not granted rights to any staff yet. To add staff, run pledger invite",
+            target.agency,
+        ),
         *_narrow_parts(narrow),
     )
     if agency:
@@ -533,12 +546,14 @@ COLUMNS = ("school", "state", "records", "records_before")
 
 
 @command("recorded", "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv")
-@click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
+@click.option(
+    "--since", type=ISO_DATE, required=True, help="First day of the period to count. The period ends today."
+)
 @click.option(
     "--like",
     type=ISO_DATE,
     required=True,
-    help="First day of a period of the same length in an earlier term.",
+    help="First day of an earlier period of the same length, for comparison.",
 )
 @click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
 @agency_options
@@ -551,7 +566,8 @@ def recorded_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Say which schools have recorded their marks, by the number of records that their keys have signed."""
+    """Estimate which schools have recorded their marks, from the number of records that their staff have
+    signed."""
     from node.admin.grants import count_records, open_agency
 
     today = now().date()

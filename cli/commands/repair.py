@@ -31,6 +31,7 @@ from cli.terminal.agency_prompts import (
     write_entry_file,
 )
 from cli.terminal.answer import Part, Table
+from cli.terminal.fork_verdict import BRANCH_COLUMNS, branch_row
 from cli.terminal.node_commands import NodeCommands
 from cli.terminal.options import (
     EXISTING_FILE,
@@ -92,9 +93,9 @@ _REASON = {
     "key_lost": "the log key is lost",
     "key_stolen": "somebody else has the log key",
     "restored": "the node was restored from a backup, or rebuilt",
-    "wrong_hour": "the log ends with hours in the future",
-    "invalid_tail": "the log ends with a leaf that breaks a rule",
-    "root_changed": "the agency has another root key",
+    "wrong_hour": "the last entries are dated in the future",
+    "invalid_tail": "the log ends with an invalid entry",
+    "root_changed": "the agency has a new root key",
 }
 """Reason for a new era to the sentence that explains it."""
 PLANS_MAX = 3
@@ -108,12 +109,17 @@ def decision_options(function: Any) -> Any:
             "--reason",
             "reason_code",
             type=click.Choice(REASONS),
-            help="The reason, if the node cannot know it, as for a stolen key.",
+            help="The reason for the repair, if the node cannot detect it, such as a stolen key.",
         ),
         click.option(
-            "--rotate", multiple=True, type=click.Choice(ROTATED), help="Another key to replace as well."
+            "--rotate",
+            multiple=True,
+            type=click.Choice(ROTATED),
+            help="A key to replace in addition to the log key.",
         ),
-        click.option("--revoke", multiple=True, type=HEX32, help="A staff key to revoke with the opening."),
+        click.option(
+            "--revoke", multiple=True, type=HEX32, help="A staff key to revoke as part of the repair."
+        ),
     ):
         function = option(function)
     return function
@@ -139,10 +145,11 @@ def repair_command(
     root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
-    """Repair the agency's log with a new era, if it needs one. A running node goes on without a restart.
+    """Repair the agency's log, if necessary, by starting a new era (epoch). A running node does not need a
+    restart.
 
-    The command finds the cause, shows what is kept, moved and rejected, and asks for the root key. With
-    --reason key_stolen it replaces all keys in node.key.
+    The command finds the cause, shows which entries will be kept, moved and rejected, and asks for the root
+    key. With --reason key_stolen it replaces all keys in node.key.
     """
     config = load_config(directory)
     if not ignores_copy:
@@ -150,7 +157,10 @@ def repair_command(
     reason = reason_code or find_reason(config, int(now().timestamp()) // SECONDS_IN_HOUR)
     if reason is None:
         if rotate or revoke:
-            raise Usage("the log needs no new era: add --reason to open one for --rotate or --revoke")
+            raise Usage(
+                "the log does not need repair. To start a new era anyway, for --rotate or --revoke, add "
+                "--reason"
+            )
         output.show({"origin": None}, *_no_era_lines(NodeCommands(directory)))
         return
     stolen = sorted(CARD_SECRETS) if reason == KEY_STOLEN else []
@@ -167,7 +177,10 @@ def repair_command(
 )
 @decision_options
 @click.option(
-    "-o", "target", type=FILE, help="The draft, for `pledger repair sign`; without it the plan is only shown."
+    "-o",
+    "target",
+    type=FILE,
+    help="Write the draft to this file, for `pledger repair sign`. Without -o the plan is only shown.",
 )
 @directory_option
 @passphrase_option
@@ -179,7 +192,8 @@ def plan(
     directory: Path,
     passphrase_file: Path | None,
 ) -> None:
-    """Show what a new era of the log would keep, move and reject, and why; draft its opening with -o.
+    """Show which entries a repair would keep, move and reject, and why. With -o, also draft the new era's
+    opening entry.
 
     With -o the new keys are made and kept in keys/node.key. Needs no root key, and works while the node runs.
     """
@@ -204,7 +218,7 @@ def plan(
 @command("sign", "pledger repair sign era.draft --root-key /media/stick/root.key -o era.entry")
 @click.argument("draft", type=EXISTING_FILE)
 @root_key_option
-@click.option("-o", "target", required=True, type=FILE, help="The signed opening.")
+@click.option("-o", "target", required=True, type=FILE, help="Write the signed opening entry to this file.")
 @registrar_option
 @directory_option
 @root_passphrase_option
@@ -216,7 +230,7 @@ def sign(
     directory: Path,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Sign a drafted opening with the root key. Needs only the draft and the key file."""
+    """Sign a new era's drafted opening entry with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
     entry = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
     check_registrars(card_of(entry), registrars)
@@ -256,7 +270,7 @@ def open_command(
     root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
-    """Open a new era: give the node FILE, the opening that the root key signed.
+    """Start a new era by giving the node FILE, the opening entry from pledger repair sign.
 
     Without FILE the command plans and signs the era itself, for a known fork or with --reason.
     """
@@ -303,12 +317,12 @@ def _repair(
     key_file = secrets.root_key or (stored if stored.is_file() else ask_root_key_file())
     if key_file is None:
         raise Usage(
-            "a new era needs the root key: add --root-key FILE. If it may not come to this machine, begin "
-            "with: pledger repair plan --dir {dir}{reason} -o era.draft",
+            "a new era needs the root key: add --root-key FILE. If the key must stay off this machine, "
+            "start with: pledger repair plan --dir {dir}{reason} -o era.draft",
             NodeCommands(config.directory).folder,
             f" --reason {decision.reason_code}" if decision.reason_code else "",
         )
-    check_wanted(f"Open a new era of {config.agency}'s log? It cannot be taken back.", yes=yes)
+    check_wanted(f"Open a new era of {config.agency}'s log? This cannot be undone.", yes=yes)
     root = unlock_root_key(key_file, secrets.root)
     check_root_key(config, root)
     for _ in range(PLANS_MAX):
@@ -326,7 +340,7 @@ def _show_outcome(config: Config, entry: Entry, outcome: EraOutcome, shown: Sequ
     """Say what became of an installed opening, and what comes next. Exit code 3: it is not applied."""
     value, commands = _opening_value(entry), NodeCommands(config.directory)
     lines = {
-        "open": say("The node has opened {origin}, and goes on in it.", value["origin"]),
+        "open": say("The log is repaired. The node now writes to {origin}.", value["origin"]),
         "signed": say("The repair is signed. To apply it, start the node: {command}", commands.start),
     }
     not_open = say(
@@ -350,17 +364,20 @@ def _after_repair_lines(config: Config, reason_code: str) -> Iterator[str]:
         yield say("Ask each clerk to open pledger office, or to type: pledger outbox send")
     if reason_code == KEY_STOLEN:
         yield say(
-            "The thief can still sign awards for wallets. stolen_keys in {path} voids those, and all genuine "
-            "awards of the old key too.",
+            "The thief can still sign awards for digital wallets. To invalidate them, add the old key to "
+            "stolen_keys in {path}. This also invalidates all genuine awards signed with that key.",
             config.directory / FILE_NAME,
         )
 
 
 def _no_era_lines(commands: NodeCommands) -> list[str]:
     return [
-        say("No new era is needed: the log has not forked, and this node has all of it that is known."),
+        say("No repair is needed: the log has not forked, and this node is not missing any known entries."),
         say("If something else is wrong: pledger node doctor --dir {dir}", commands.folder),
-        say("For a cause that the node cannot see, such as a stolen key or a wrong hour, add --reason."),
+        say(
+            "For a problem that the node cannot detect, such as a stolen key or entries with a wrong time, "
+            "add --reason."
+        ),
     ]
 
 
@@ -371,11 +388,11 @@ def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
     return [
         f"{next_era.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
         f"  kept: the first {kept['size']} entries of era {kept['era']}"
-        + (f"; of era {certified['era']}, {certified['size']} are certified" if certified else ""),
-        f"  moved: {_count_text(len(moved))} that the kept part lacks; same entries, same signatures",
+        + (f" (certified: {certified['size']} of era {certified['era']})" if certified else ""),
+        f"  moved: {_count_text(len(moved))} from other branches, with the original signatures",
         *_describe_rejected(value["rejected"]),
         *(
-            f"  the staff key {key[:16]}… would be valid again: add --revoke {key}"
+            f"  the revoked staff key {key[:16]}… would be valid again: add --revoke {key}"
             for key in value["lost_revokes"]
         ),
     ]
@@ -383,14 +400,10 @@ def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
 
 def _plan_tables(next_era: repair.PlannedEra) -> Iterator[Part]:
     """Yield the details of a planned repair: where the branches part, and the moved and rejected entries."""
-    value, columns = next_era.value, ("size", "parts_at", "certified_size", "status")
-    branches = [
-        [branch["era"], branch["name"][:16] or "main", *(branch[name] for name in columns)]
-        for branch in value["branches"]
-    ]
+    value = next_era.value
+    branches = [[branch["era"], *branch_row(branch)] for branch in value["branches"]]
     if len(branches) > 1:
-        headers = ["era", "branch", "entries", "parts at", "certified", "is"]
-        yield Table(columns=headers, rows=branches, title="branches")
+        yield Table(columns=["era", *BRANCH_COLUMNS], rows=branches, title="branches")
     entries = [[entry_id[:16], "moved", ""] for entry_id in value["moved"]]
     entries += [[entry["entry_id"][:16], "rejected", entry["rule"]] for entry in value["rejected"]]
     if entries:
@@ -421,8 +434,8 @@ def _describe_opening(entry: Entry) -> list[Part]:
     return [
         f"{value['origin']}, card {value['card']}: {_REASON[value['reason_code']]}",
         f"  kept: the first {kept['size']} entries of era {kept['era']}, root {kept['root'][:16]}…",
-        f"  closed: {len(value['closes'])} other ends of the log; moved from them: {value['moved']} "
-        f"entries, rejected: {value['rejected']}",
+        f"  branches closed: {len(value['closes'])}; entries moved from them: {value['moved']}, "
+        f"rejected: {value['rejected']}",
     ]
 
 
@@ -448,7 +461,7 @@ def _next_steps(directory: Path, target: Path | None, next_era: repair.PlannedEr
     """Return the lines that say which command to type after ``repair plan``."""
     if target is None:
         return [
-            "Nothing was changed. Next, one of:",
+            "Nothing was changed. To continue, run one of these:",
             f"  pledger repair plan --dir {directory} -o era.draft     (the root key is on another machine)",
             f"  pledger repair --dir {directory}                       (the root key is here)",
         ]

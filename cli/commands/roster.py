@@ -76,7 +76,7 @@ from pledger.errors import Usage
 recovery_passphrase_option = click.option(
     "--passphrase-file",
     type=FILE,
-    help="File with the recovery key's passphrase; otherwise it is taken like a root key's.",
+    help="File with the recovery key's passphrase. Default: as for a root key's passphrase.",
 )
 previous_option = click.option(
     "--previous",
@@ -99,17 +99,29 @@ shorten_option = click.option(
 )
 @click.argument("agencies", nargs=-1, type=EXISTING_FILE)
 @click.option("-o", "target", required=True, type=FILE)
-@click.option("--next", "is_next", is_flag=True, help="The version after the newest one in --dir.")
-@click.option("--leave", "leaving", multiple=True, metavar="AGENCY", help="An agency that leaves (--next).")
 @click.option(
-    "--head-from", metavar="URL", help="The node that shows where its log ends, if not that of --dir."
+    "--next", "is_next", is_flag=True, help="Draft the version that follows the newest roster in --dir."
+)
+@click.option(
+    "--leave",
+    "leaving",
+    multiple=True,
+    metavar="AGENCY",
+    help="With --next: an agency to remove from the roster.",
+)
+@click.option(
+    "--head-from",
+    metavar="URL",
+    help="The node to ask where the log of a leaving agency, or of one with a new root key, ends. Default: "
+    "the node in --dir.",
 )
 @click.option(
     "--last-era",
     "last_eras",
     multiple=True,
     metavar="AGENCY=ERA",
-    help="The last era of its log that counts, if a thief of its root key opened later eras (--next).",
+    help="With --next: the last valid era of an agency's log, if a thief has started later eras with its "
+    "root key.",
 )
 @click.option(
     "--record-schema",
@@ -164,13 +176,17 @@ def draft(
         f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
         *(describe_changes(previous, roster) if previous else [f"  ledger id {roster.hash.hex()}"]),
         f"  {_describe_votes(before, roster)}",
-        f"  next: each of them types pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
+        f"  next: each signer runs pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
     )
 
 
 @command("recovery-key", "pledger roster recovery-key -o recovery.key")
 @click.option(
-    "-o", "target", required=True, type=FILE, help="The key file, to be kept outside of all agencies."
+    "-o",
+    "target",
+    required=True,
+    type=FILE,
+    help="Write the key to this file. Somebody independent of all agencies should keep it.",
 )
 @directory_option
 @recovery_passphrase_option
@@ -178,7 +194,8 @@ def draft(
 def recovery_key_command(
     target: Path, directory: Path, passphrase_file: Path | None, root_passphrase_file: Path | None
 ) -> None:
-    """Make the recovery key that a ledger of one or two agencies needs: it votes on the next roster only."""
+    """Create the recovery key that a ledger of one or two agencies needs. The key can only vote on roster
+    changes."""
     passphrase = take_passphrase(
         passphrase_file or root_passphrase_file, "the recovery key", is_new=True, is_root=True
     )
@@ -229,8 +246,8 @@ def sign(
         check_retention(previous, roster, may_shorten=may_shorten)
     elif roster.version > 1:
         raise Usage(
-            "without version {version} nobody can see what this roster changes: give it with --previous "
-            "FILE, or an agency's directory with --dir",
+            "version {version} is needed to show what this roster changes: give it with --previous FILE, or "
+            "give an agency's directory with --dir",
             roster.version - 1,
         )
     if recovery_key_file is not None:
@@ -247,7 +264,7 @@ def sign(
         vote = vote_as_agency(roster, str(roster_file), config, root, may_overrule=may_overrule)
     replace_file(target, vote.signed_note, mode=PUBLIC_MODE)
     remarks = [
-        f"not compared: {name} ends at size {size}, of which there is no copy here"
+        f"not compared: the roster ends the log of {name} at size {size}, but this node has no copy to check"
         for name, size in vote.unchecked.items()
     ]
     output.show(
@@ -256,8 +273,8 @@ def sign(
         *_describe_keys(roster),
         *(describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
         *(f"  {remark}" for remark in remarks),
-        "  next: if all this is agreed, hand the signature in (pledger roster post; for a first roster "
-        "pledger roster finish); else delete it",
+        "  next: if you agree with all this, submit the signature with pledger roster post (for a first "
+        "roster: pledger roster finish); otherwise delete it",
     )
 
 
@@ -266,7 +283,7 @@ def sign(
 @click.argument("signatures", nargs=-1, required=True, type=EXISTING_FILE)
 @directory_option
 def post(roster_file: Path, signatures: Sequence[Path], directory: Path) -> None:
-    """Hand votes for the next roster to the agency's node, which collects the others."""
+    """Submit votes for the next roster to your agency's node, which collects the remaining votes."""
     config = load_config(directory)
     notes = [read_file(path, bytes_max=NOTE_BYTES_MAX) for path in signatures]
     show_ballot(cast_votes(config, look_at_votes(config, read_roster(roster_file)).ballot, notes))
@@ -282,14 +299,14 @@ def post(roster_file: Path, signatures: Sequence[Path], directory: Path) -> None
     "peers",
     multiple=True,
     metavar="AGENCY=URL",
-    help="Another address than the roster's, or a folder.",
+    help="Reach an agency at this URL or folder instead of its address in the roster.",
 )
 @click.option(
     "--from",
     "place",
     type=ADDRESS,
     metavar="URL|PATH",
-    help="For a joining agency: where the earlier versions are.",
+    help="For a joining agency: a node or dossier that has the earlier roster versions.",
 )
 @click.option(
     "--ledger",
@@ -310,7 +327,7 @@ def finish(
     directory: Path,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Install a signed roster in the agency's directory; a new agency signs the opening of its log."""
+    """Install a signed roster in the agency's directory. A new agency also signs its log's first entry."""
     roster = read_roster(roster_file)
     config = load_config(directory)
     plan = plan_install(
@@ -324,7 +341,7 @@ def finish(
             f"warning: {name} is at {url}, a private address: add its network to networks in node.toml"
         )
     if addresses and not plan.is_new:
-        output.remark("the node reads new addresses of --peer when it is started again")
+        output.remark("restart the node, so that it uses the addresses from --peer")
     output.show(
         {
             "ledger_id": plan.ledger_id.hex(),
@@ -341,7 +358,7 @@ def finish(
 @previous_option
 @directory_option
 def show(roster_file: Path, previous_file: Path | None, directory: Path) -> None:
-    """Show a roster: its agencies, what may be recorded, and all that differs from the version before."""
+    """Show a roster: its agencies, its kinds of records, and all changes since the previous version."""
     roster = read_roster(roster_file)
     previous = find_previous(roster, previous_file, directory)
     changes = describe_changes(previous, roster) if previous else []
@@ -359,7 +376,7 @@ def show(roster_file: Path, previous_file: Path | None, directory: Path) -> None
 COMMANDS = [
     group(
         "roster",
-        "Found a ledger, or change it: draft, sign and finish its roster.",
+        "Draft, sign and install a roster, to create a ledger or change its membership and rules.",
         draft,
         recovery_key_command,
         sign,
@@ -373,7 +390,7 @@ COMMANDS = [
 def _describe_votes(before: Sequence[Roster], roster: Roster) -> str:
     """Return a line that says how many signatures a drafted roster needs, and from whom."""
     votes = _votes_value(before, roster)
-    return f"needs {votes['signatures_needed']} signatures of: {', '.join(votes['may_sign'])}"
+    return f"needs {votes['signatures_needed']} signatures from: {', '.join(votes['may_sign'])}"
 
 
 def _votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
@@ -389,7 +406,7 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
         return [
             f"{plan.config.agency} is ready: pledger node run --dir {directory}",
             ledger_id,
-            "  print the ledger id where people can compare it: auditors need nothing else",
+            "  publish the ledger id, so that auditors can verify the ledger against it",
         ]
     return [
         f"{plan.config.agency} has version {plan.roster.version}; its node applies it and passes it on",

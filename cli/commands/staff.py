@@ -50,7 +50,9 @@ def backup_command(session: Session, folder: Path) -> None:
 
 @command("restore", "pledger staff restore /media/stick")
 @click.argument("backup", metavar="FILE", type=click.Path(path_type=Path, exists=True))
-@click.option("--node", "url", metavar="URL", default="", help="Another URL of the node.")
+@click.option(
+    "--node", "url", metavar="URL", default="", help="The node's URL, if it differs from the configured one."
+)
 @click.option(
     "--backup-passphrase-file",
     type=EXISTING_FILE,

@@ -17,9 +17,9 @@ import click
 from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
-from cli.terminal.findings_text import LEDGER_VERIFIED, consequences_text, fault_of, meaning_of
+from cli.terminal.findings_text import LEDGER_VERIFIED, cause_of, consequences_text, meaning_of
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, explain, verify_ledger
+from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -46,6 +46,7 @@ PROBLEMS_SHOWN = 12
 BEGINNING_BYTES = 1024
 """Enough to tell which sort of file a file is."""
 PROOF_BYTES_MAX = 2 * 1024 * 1024
+NO_COSIGNERS = Sentence("cosignatures by other agencies, because this ledger has only one agency")
 WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger with the ledger id")
 
 
@@ -71,7 +72,14 @@ WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger wit
     type=ADDRESS,
     help="For a proof: a dossier, directory, URL or tlog-policy that has the log's key.",
 )
-@click.option("--level", type=click.Choice(["leaf", "certified"]), default="leaf", show_default=True)
+@click.option(
+    "--level",
+    type=click.Choice(["leaf", "certified"]),
+    default="leaf",
+    show_default=True,
+    help="leaf: check every entry's signature and its place in the log. certified: also require that enough "
+    "agencies have cosigned every entry.",
+)
 @click.option(
     "--dask",
     metavar="ADDRESS",
@@ -82,14 +90,14 @@ WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger wit
     "--since",
     type=click.Path(exists=True),
     metavar="OLD",
-    help="An earlier dossier or folder: prove that every log continues it, and say what was added.",
+    help="An earlier dossier or folder. Verify that every log only appended to it, and list what was added.",
 )
 @click.option(
     "--witnesses",
     type=EXISTING_FILE,
-    help="A tlog-policy with witnesses from outside the ledger: demand their cosignatures.",
+    help="Require cosignatures from the outside witnesses listed in this tlog-policy file.",
 )
-@click.option("--report", "page", type=FILE, help="Also write a report to print and file: one page of HTML.")
+@click.option("--report", "page", type=FILE, help="Also write a printable report to this HTML file.")
 @home_option
 def verify(
     target: str | None,
@@ -109,8 +117,9 @@ def verify(
     PATH can also be a single file that pledger has written: a proof, an award, a receipt, the evidence of a
     fork, a roster or a signed card. Give - to read a proof from standard input.
 
-    For what a family got with "Save everything as a file", a second FILE shows whether the node hides
-    records: another file of the same child, or the proof of a record (pledger prove --for-family).
+    To check whether a node hides records from a family, give the file from "Save everything as a file" and a
+    second FILE to compare it with: another such file for the same child, or the proof of a record (pledger
+    prove --for-family).
     """
     data = None if target is None else _read_single(target)
     if target is not None and data is not None and is_key_file(data):
@@ -118,26 +127,29 @@ def verify(
         return
     if target is not None and is_invitation(target):
         if ledger is not None:
-            raise Usage("an invitation names its ledger: leave out --ledger")
+            raise Usage("the invitation already identifies the ledger: leave out --ledger")
         target, ledger = None, target
     trust = own_trust(home, WITHOUT_OWN_LEDGER) if ledger is None else named_trust(ledger)
     url = trust.invitation.url if trust.invitation else None
     if target is not None and data is not None:
         if dask is not None:
-            raise Usage("a proof is one signature: no cluster is needed")
+            raise Usage("--dask is for a whole ledger, not for a single file: leave it out")
         if since or witnesses or page:
             raise Usage(
-                "--since, --witnesses and --report are for a whole ledger, and {target} is none", target
+                "--since, --witnesses and --report are for a whole ledger, but {target} is a single file",
+                target,
             )
         _verify_single(target, data, other, trust, keys or url, level)
         return
     if (place := target or url) is None:
-        raise Usage("a ledger id does not say where the ledger is: add a dossier, a folder or a node's URL")
+        raise Usage(
+            "a ledger id alone is not enough: also give a dossier, a folder or a node's URL to verify"
+        )
     if keys is not None or other is not None:
         raise Usage("--keys is only for a proof, and {target} is not a proof", place)
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
     if page is not None and page.suffix.lower() not in (".html", ".htm"):
-        raise Usage("{path}: the name of a report ends in .html", page)
+        raise Usage("{path}: the report's file name must end in .html", page)
     demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
     outcome = verify_ledger(place, trust.ledger_id, demands, dask)
     if page is not None:
@@ -206,9 +218,7 @@ def _show_verdict(
         meaning.append(translated(LEDGER_VERIFIED))
     notes = [*notes, *trust.limits(report.founders)]
     value = _value_of(report, findings, meaning, notes)
-    explanation = []
     if outcome is not None:
-        explanation = [*explain(outcome.audit), *added_lines(outcome.added)]
         value |= {"checks": findings.checks, "witnesses": report.witnesses}
         if outcome.added is not None:
             value["added"] = [asdict(change) for change in outcome.added]
@@ -216,7 +226,7 @@ def _show_verdict(
         output.show(value, f"{target}: {translated_under(OTHER_LEDGER, report.problems[0].text)}")
     else:
         headline = f"{say_word('verdict', findings.headline).upper()}: {target}"
-        output.show(value, headline, *meaning, *_details(report, findings, explanation), *notes)
+        output.show(value, headline, *meaning, *_details(report, findings, outcome), *notes)
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
@@ -238,7 +248,7 @@ def _read_single(target: str) -> bytes | None:
             data = stream.read(FILE_BYTES_MAX + 1)
     bytes_max = FILE_BYTES_MAX if is_saved(data) else PROOF_BYTES_MAX
     if len(data) > bytes_max:
-        raise Malformed("{path}: a proof has at most {most} bytes", target, bytes_max)
+        raise Malformed("{path} is too large for a proof: the limit is {most} bytes", target, bytes_max)
     return data
 
 
@@ -255,33 +265,42 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
         return verify_proof(proof, source, ledger_id, verify_many, level, award)
 
 
-def _details(report: Report, findings: Findings, explanation: Sequence[str]) -> Iterator[str | Table]:
-    """Yield the parts of a report below its meaning. ``explanation`` stands after the table of logs."""
+def _details(report: Report, findings: Findings, outcome: AuditOutcome | None) -> Iterator[str | Table]:
+    """Yield the lines and tables below the verdict. ``outcome`` is None for a single proof."""
     if report.verdict == "verified":
-        yield say("Not checked: {list}.", joined("; ", report.unchecked))
+        is_alone = outcome is not None and len(outcome.audit.rosters[-1].agencies) == 1
+        yield say("Not checked: {list}.", joined("; ", [*report.unchecked, *[NO_COSIGNERS] * is_alone]))
     if report.shown is not None:
         yield _record_table(report.shown)
     if logs := [[log.origin, log.size, log.certified_size, log.root.hex()] for log in report.logs]:
         yield Table(columns=headings(["log", "entries", "certified", "root"]), rows=logs)
-    yield from explanation
+    if outcome is not None:
+        yield from added_lines(outcome.added)
     problems = [
         [
             problem.code,
             problem.log or "-",
             "" if problem.index is None else problem.index,
             translated_under(problem.code, problem.text),
-            fault_of(problem),
+            cause_of(problem),
         ]
         for problem in findings.causes[:PROBLEMS_SHOWN]
     ]
     if problems:
-        yield Table(columns=headings(["problem", "log", "index", "what", "whose fault"]), rows=problems)
+        yield Table(columns=headings(["problem", "log", "index", "what", "cause"]), rows=problems)
     if (more := len(findings.causes) - len(problems)) > 0:
         yield say("and {count} more problems (--json lists them)", more)
     if findings.consequences:
         yield say("{text} (see --json)", consequences_text(findings))
         if not findings.forks:  # the notes follow from the damage too, except those on who cosigned a fork
             return
+    if outcome is not None and report.verdict == "verified" and len(report.warnings) > 1:
+        yield say(
+            "note 1 of {number} (see --json or --report for all): {text}",
+            len(report.warnings),
+            translated(report.warnings[0]),
+        )
+        return
     yield from (say("note: {text}", translated(warning)) for warning in report.warnings[:PROBLEMS_SHOWN])
     if (more := len(report.warnings) - PROBLEMS_SHOWN) > 0:
         yield say("and {count} more notes (--json lists them)", more)

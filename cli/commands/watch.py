@@ -28,7 +28,7 @@ from pledger.protocol.messages import Unreachable
 
 LABELS = {
     "alarm": Sentence("ALARM: {text}"),
-    "doubt": Sentence("doubt: {text}"),
+    "doubt": Sentence("warning: {text}"),
     "news": Sentence("new: {text}"),
 }
 """The line for each weight of an observation, the gravest first."""
@@ -42,29 +42,30 @@ LABELS = {
     "pause_s",
     type=click.IntRange(1),
     metavar="SECONDS",
-    help="Go on until stopped, with this pause between two rounds; otherwise do one round.",
+    help="Keep checking until stopped, with this pause between checks. Default: check once.",
 )
 @click.option(
     "--silent-days",
     type=click.IntRange(1),
     default=14,
     show_default=True,
-    help="Report a log that has had no entry for so many days.",
+    help="Report any log that has had no new entry for this many days.",
 )
 @network_option
 @home_option
 def watch(
     folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
 ) -> None:
-    """Keep a copy of a ledger, and report forks, rewrites, silent logs and every change of its rules.
+    """Keep a copy of a ledger, and report forks, rewritten or inactive logs, and every change to the ledger's
+    rules.
 
-    Needs no key. Each round asks several nodes, and verifies what is new. It ends with 1 after an alarm, and
-    with 3 if a node does not answer or a log is silent. The copy is in FOLDER/copy.
+    Needs no key. Each check queries several nodes, and verifies what is new. The exit code is 1 after an
+    alarm, and 3 if a node does not answer or a log is inactive. The copy is in FOLDER/copy.
 
     Without an INVITATION it watches this computer's ledger.
     """
     if pause_s is not None and output.is_json_wanted():
-        raise Usage("--json prints one round: leave out --every")
+        raise Usage("--json cannot be combined with --every")
     if folder.parts[:1] in (("http:",), ("https:",)):
         raise Usage("name the folder for the copy first: pledger watch FOLDER INVITATION")
     if text is None:

@@ -36,7 +36,8 @@ registrar_option = click.option(
     "registrars",
     multiple=True,
     type=HEX32,
-    help="Public key of a registrar in the draft; without a terminal, give all of them.",
+    help="Confirm a registrar's public key in the draft. Without a terminal, you must confirm every key this "
+    "way.",
 )
 
 
@@ -57,7 +58,7 @@ def unlock_agency_root(
 
 def ask_root_key_file() -> Path | None:
     """Return the root key's file that a person names; None without a terminal, or without an answer."""
-    typed = output.ask_line(say("File of the agency's root key, on its USB drive (or nothing)"))
+    typed = output.ask_line(say("Path to the agency's root key file on its USB drive (Enter to skip)"))
     return Path(typed).expanduser() if typed else None
 
 
@@ -102,13 +103,15 @@ def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
     unknown = [key.hex() for key in drafted.registrar_keys if key not in named]
     if unknown and not output.is_attended():
         raise Usage(
-            "the draft lets these keys grant rights to staff: {unknown}; if they are your "
-            "registrars', add --registrar KEY for each",
+            "the draft allows these keys to grant rights to staff: {unknown}. If they belong to your "
+            "registrars, confirm each with --registrar KEY",
             ", ".join(unknown),
         )
     if unknown:
         table = Table(columns=["registrar keys"], rows=[[key] for key in unknown])
-        check_wanted("They may grant rights to staff. Are these your registrars' keys?", table, yes=False)
+        check_wanted(
+            "These keys can grant rights to staff. Are they your registrars' keys?", table, yes=False
+        )
 
 
 def registrar_options(drafted: Card) -> str:

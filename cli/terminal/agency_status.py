@@ -72,7 +72,7 @@ def _votes_section(config: Config, here: str) -> Section:
     if votes.other_voters:
         lines.append(
             say(
-                "A new roster that you have not voted for has the votes of: {voters}. Ask them for the check "
+                "A new roster that you have not voted for has votes from: {voters}. Ask them for the check "
                 "codes or the draft.",
                 voters_text(votes.newest, votes.other_voters),
             )
@@ -81,8 +81,11 @@ def _votes_section(config: Config, here: str) -> Section:
     return Section(
         value={"votes": {"own_draft": own, "other_voters": list(votes.other_voters)}},
         lines=[
-            *(lines or [say("No open vote on the roster is known.")]),
-            say("Requests to join are not shown: only the applicant's check code finds a request."),
+            *(lines or [say("No roster vote is known to be in progress.")]),
+            say(
+                "Requests to join are not shown, because a request can only be looked up by the applicant's "
+                "check code."
+            ),
         ],
     )
 
@@ -91,9 +94,14 @@ def _doctor_section(examined: Examination, directory: Path, *, has_passphrase: b
     """Repeat the doctor's findings and warnings."""
     findings = [finding_value(finding, directory, examined) for finding in examined.findings]
     warnings = [translated(text) for text in (*examined.reminders, *examined.warnings)]
-    lines = finding_lines(findings) or [say("The doctor finds no problem.")]
+    lines = finding_lines(findings) or [say("pledger node doctor finds no problems.")]
     if not has_passphrase:
-        lines.append(say("Not checked without the node's passphrase: whether its keys and records open."))
+        lines.append(
+            say(
+                "Not checked: whether the node's keys and records can be decrypted. That check needs the "
+                "node's passphrase."
+            )
+        )
     return Section(
         value={"findings": findings, "warnings": warnings, "are_keys_checked": has_passphrase},
         lines=[*lines, *(say("warning: {warning}", warning) for warning in warnings)],

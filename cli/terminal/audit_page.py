@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.terminal.findings_text import LEDGER_VERIFIED, check_lines, consequences_text, fault_of, meaning_of
+from cli.terminal.findings_text import LEDGER_VERIFIED, cause_of, check_lines, consequences_text, meaning_of
 from cli.terminal.ledger_verdict import AuditOutcome, added_lines
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
@@ -22,7 +22,6 @@ from pledger.base.files import hash_file
 from pledger.base.version import VERSION
 from pledger.i18n import current, say, say_word, translated, translated_under
 from pledger.look.style import templates
-from pledger.spoken import spoken
 
 BARS_MAX = 36
 """Most bars in the picture of a log, beside the last bar of each era."""
@@ -88,8 +87,7 @@ def draw_report(
     text = page.render(
         say=say,
         say_word=say_word,
-        spoken=spoken,
-        fault_of=fault_of,
+        cause_of=cause_of,
         translated=translated,
         translated_under=translated_under,
         day=_day_text,

@@ -14,61 +14,70 @@ from node.service.health import HealthFinding
 from pledger.i18n import say, translated
 
 DOCTOR = {
-    "copy": Sentence("another copy of this node answers at {detail}, where staff and agencies look for it"),
+    "copy": Sentence(
+        "another copy of this node is running at {detail}, the address that staff and agencies use"
+    ),
     "settings": Sentence("the settings are invalid: {detail}"),
-    "roster": Sentence("the roster or the log's opening is invalid: {detail}"),
-    "rival_roster": Sentence("the ledger has two rosters of one number, and so two histories: {detail}"),
+    "roster": Sentence("the roster or the log's first entry is invalid: {detail}"),
+    "rival_roster": Sentence(
+        "two different rosters have the same version number, so the ledger has two histories: {detail}"
+    ),
     "dropped": Sentence(
-        "this agency has left the ledger, and takes nothing new. While its node runs, families can still "
-        "read, say no, erase and undo, and staff can read until their rights end: {detail}"
+        "this agency has left the ledger, and accepts no new records. While its node runs, families can "
+        "still read, object, withdraw consent, erase records and cancel requests, and staff can read until "
+        "their rights expire: {detail}"
     ),
     "keys": Sentence("the node's keys cannot be used: {detail}"),
     "keys_behind": Sentence(
         "the content of {detail} entries is missing, or cannot be opened because keys.db is older than log.db"
     ),
     "schools_wait": Sentence(
-        "the node may have forgotten what families said, so slips can only say no, shares and links show "
-        "nothing, and no erasure is carried out at: {detail}"
+        "recent requests from families may be missing, so sharing and erasure are paused: shares and links "
+        "show nothing, and families can only object or withdraw consent. Affected schools: {detail}"
     ),
-    "disk": Sentence("nothing more can be recorded, and nothing recorded is lost: {detail}"),
+    "disk": Sentence("the node cannot store new records; existing records are safe: {detail}"),
     "owner": Sentence(
-        "files that the node may need belong to another user than the agency's directory: {detail}"
+        "some files that the node may need have a different owner from the agency's directory: {detail}"
     ),
     "start": Sentence("the node has to be started: {detail}"),
     "restored": Sentence(
-        "this is not the database that the node last wrote, so the node writes no more to this era of its "
-        "log: {detail}"
+        "the database is not the one that the node last wrote to, so the node has stopped writing to this "
+        "era of its log: {detail}"
     ),
-    "moved": Sentence("this node was moved or copied, and records nothing yet: {detail}"),
+    "moved": Sentence("this node was moved or copied, and is read-only until you confirm the move: {detail}"),
     "clock": Sentence("this computer's clock is wrong: {detail}"),
-    "busy": Sentence("another process is in the way: {detail}"),
-    "forked": Sentence("the log has forked, and nothing is lost: {detail}"),
-    "address": Sentence("an address does not lead to its node: {detail}"),
+    "busy": Sentence("another process is blocking the node: {detail}"),
+    "forked": Sentence("the log has forked, but no entry is lost: {detail}"),
+    "address": Sentence("an address does not reach the expected node: {detail}"),
     "new_address": Sentence("these agencies do not fetch this node's log from its new address: {detail}"),
     "certificate": Sentence("this node's certificate has to be renewed: {detail}"),
     "waits": Sentence(
-        "the node records nothing until enough other agencies have said how much of its log they have; no "
+        "the node is read-only until enough other agencies have confirmed how much of its log they have; no "
         "answer from {detail}"
     ),
-    "witness": Sentence("this node's new witness key and other new keys wait for each other: {detail}"),
+    "witness": Sentence(
+        "cosigning is deadlocked, because this node and another agency both have new witness keys, and each "
+        "waits for the other to cosign first: {detail}"
+    ),
     "outside_witness": Sentence("an outside witness does not cosign this log: {detail}"),
-    "upgrade": Sentence("this version cannot read the newest entries of: {detail}"),
-    "others": Sentence("something is missing from other agencies: {detail}"),
-    "agencies": Sentence("other agencies do not work properly: {detail}"),
+    "upgrade": Sentence("this version of pledger is too old to read the newest entries of: {detail}"),
+    "others": Sentence("entries or cosignatures from other agencies are missing: {detail}"),
+    "agencies": Sentence("other agencies have problems: {detail}"),
     "proxy": Sentence(
-        "requests come through a proxy at {detail} that the settings do not name, so all visitors count as "
-        "one, and one of them can lock out the rest"
+        "requests arrive through a proxy at {detail} that is not listed in node.toml, so all visitors share "
+        "one rate limit, and one visitor can lock out the rest"
     ),
     "notify": Sentence("the last alert was not delivered: {detail}"),
-    "held": Sentence("the node records nothing now: {detail}"),
-    "file": Sentence("a file is damaged or gone, and its copy from the last backup mends it: {detail}"),
+    "held": Sentence("the node is read-only at the moment: {detail}"),
+    "file": Sentence("a file is damaged or missing, and can be restored from the last backup: {detail}"),
     "damaged": Sentence("stored data is damaged: {detail}"),
-    "spare": Sentence("a file is damaged, and the node can do without it: {detail}"),
+    "spare": Sentence("a file that the node does not need is damaged: {detail}"),
     "root_key": Sentence("this copy of the root key is damaged: {detail}"),
     "backup": Sentence("a new backup is needed: {detail}"),
     "backup_place": Sentence("the backups are not safe: {detail}"),
     "left_over": Sentence(
-        "old databases or keys are still on the disk, and no erasure reaches them: {detail}"
+        "old databases or keys are still on the disk, and erasing a record does not remove it from them: "
+        "{detail}"
     ),
 }
 """State of a node to the sentence that explains the problem."""
@@ -76,22 +85,20 @@ DOCTOR = {
 _REPAIR = Sentence("pledger repair --dir {dir}")
 DOCTOR_DO = {
     "copy": Sentence(
-        "keep that copy, and stop this one for good: {stop}. Then ask the doctor on the other machine. If "
-        "this copy is the one to keep, stop the other one instead"
+        "keep that copy, and stop this one permanently: {stop}. Then run pledger node doctor on the other "
+        "machine. If this copy is the one to keep, stop the other one instead"
     ),
     "settings": Sentence("correct the file as described, then: pledger node doctor --dir {dir}"),
-    "settings_copy": Sentence(
-        "correct the file as described, or take the version of the last backup: {command}"
-    ),
+    "settings_copy": Sentence("correct the file as described, or restore it from the last backup: {command}"),
     "roster": Sentence(
         "install the signed roster: pledger roster finish roster.json SIGNATURES --dir {dir}; if its files "
         "are damaged, copy the folder roster from another agency's node (pledger export)"
     ),
-    "join": Sentence("go on joining: pledger join --dir {dir}"),
+    "join": Sentence("finish joining the ledger: pledger join --dir {dir}"),
     "rival_roster": Sentence(
-        "send the folders roster and rivals in {dir} to all agencies and auditors: they are the evidence. "
-        "Hand out invitations, which name the true history: pledger invite --dir {dir}. When the matter is "
-        "settled, move the folder rivals away, and start the node again"
+        "send the folders roster and rivals in {dir} to all agencies and auditors as evidence. Hand out new "
+        "invitations, which identify the genuine history: pledger invite --dir {dir}. When the dispute is "
+        "settled, move the folder rivals elsewhere, and restart the node"
     ),
     "dropped": Sentence(
         "keep the node and its backups running. For a copy of the public logs: pledger export --from {url} "
@@ -102,14 +109,14 @@ DOCTOR_DO = {
         "the keys are fine. Put their passphrase into {dir}.passphrase, then: pledger node doctor --dir {dir}"
     ),
     "keys_behind": Sentence(
-        "keep the node running. The staff who recorded the content open pledger office or type pledger "
-        "outbox send, which sends it again. The registrar's next pledger staff grant sends the content of "
-        "grants"
+        "keep the node running. Ask the staff who made these entries to open pledger office or run pledger "
+        "outbox send, which uploads the content again. The content of grants is uploaded when the registrar "
+        "next runs pledger staff grant"
     ),
     "schools_wait": Sentence(
-        "keep the node running. Each clerk of these schools opens pledger office or types pledger outbox "
-        "send. If a clerk's computer or right is gone, two of the school's staff confirm the list of slips "
-        "in pledger office. Then: pledger node doctor --dir {dir}"
+        "keep the node running. Ask each clerk of these schools to open pledger office or run pledger "
+        "outbox send. If a clerk no longer has the computer or the rights, two of the school's staff must "
+        "confirm the list of slips in pledger office. Then: pledger node doctor --dir {dir}"
     ),
     "disk": Sentence("fix the problem above, then: pledger node doctor --dir {dir}"),
     "owner": Sentence("as root: chown -R --reference={dir} {dir}, then: pledger node doctor --dir {dir}"),
@@ -117,10 +124,12 @@ DOCTOR_DO = {
     "restored": _REPAIR,
     "forked": _REPAIR,
     "repair": _REPAIR,
-    "reject_late": Sentence("a new era sets them aside: pledger repair --dir {dir} --reason fork"),
+    "reject_late": Sentence(
+        "start a new era, which formally rejects these late entries: pledger repair --dir {dir} --reason fork"
+    ),
     "restore": Sentence("restore the node: {restore}"),
     "lost_folder": Sentence("if --dir is right and the folder is lost, restore the node: {restore}"),
-    "moved": Sentence("if no other copy of the node runs or is newer: {moved}"),
+    "moved": Sentence("if this is the newest copy of the node and no other copy is running: {moved}"),
     "clock": Sentence("timedatectl set-ntp true, then: pledger node doctor --dir {dir}"),
     "wrong_hour": Sentence(
         "compare this computer's clock with another. If it is wrong: timedatectl set-ntp true. If it is "
@@ -133,29 +142,31 @@ DOCTOR_DO = {
     ),
     "sign_address": Sentence("sign the new address: {command}"),
     "new_address": Sentence(
-        "check that the address works from outside. If it does, their operators write this line under "
-        "[peers] in node.toml, and restart their nodes: {command}"
+        "check that the address works from outside. If it does, ask the operators of these agencies to add "
+        "this line under [peers] in node.toml, and restart their nodes: {command}"
     ),
     "certificate": Sentence(
-        "renew it and let the web server read it (certbot renew, then nginx -s reload); then: "
+        "renew the certificate and reload the web server (certbot renew, then nginx -s reload); then: "
         "pledger node doctor --dir {dir}"
     ),
     "proxy": Sentence("write {command} into node.toml, then: {restart}"),
-    "notify": Sentence("correct notify in node.toml, then: pledger node doctor --dir {dir} --notify"),
+    "notify": Sentence(
+        "correct the notify setting in node.toml, then: pledger node doctor --dir {dir} --notify"
+    ),
     "waits": Sentence(
         "check that their nodes run and can be reached; this node then continues automatically: pledger node "
         "doctor --dir {dir}"
     ),
     "witness": Sentence(
-        "compare the roots of these logs with every other agency: pledger node status --url {url}. If all "
-        "have the same history, agree on one of the waiting agencies. It writes its setting at the top of "
-        "node.toml, and restarts its node"
+        "compare the root hashes of these logs with every other agency: pledger node status --url {url}. If "
+        "they all match, agree which of the waiting agencies cosigns first. That agency adds its "
+        "cosign_first line at the top of node.toml, and restarts its node"
     ),
     "outside_witness": Sentence(
         "send the message above to the operator of that witness. If it has cosigned another history, this "
         "node was restored or copied, and needs a new era: pledger repair --dir {dir} --reason restored"
     ),
-    "upgrade": Sentence("nobody is at fault: upgrade this program, then: {restart}"),
+    "upgrade": Sentence("upgrade pledger, then: {restart}"),
     "others": Sentence(
         "check that their nodes run and can be reached, and send them the message above: pledger node status "
         "--url {url}"
@@ -168,16 +179,17 @@ DOCTOR_DO = {
     "damaged": Sentence("check the disk, then restore the node: {restore}"),
     "spare": Sentence("check the disk, and delete the file: {command}"),
     "root_key": Sentence(
-        "check the disk, and copy the root key from its other stick, but not to this server. Then: pledger "
-        "node doctor --dir {dir}"
+        "check the disk, and copy the root key from your second USB drive, but not onto this server. Then: "
+        "pledger node doctor --dir {dir}"
     ),
     "backup": Sentence(
-        "mend what is named, see that the disks for backups and keys are mounted and have room, then: "
-        "{back_up}"
+        "fix the problem above, check that the disks for backups and keys are mounted and have free space, "
+        "then: {back_up}"
     ),
-    "backup_place": Sentence("mend what is named, then: {back_up}"),
+    "backup_place": Sentence("fix the problem above, then: {back_up}"),
     "left_over": Sentence(
-        "once the node runs and the staff have sent their records again, destroy them: {command}"
+        "once the node is running and the staff have uploaded their records again, delete the old files: "
+        "{command}"
     ),
 }
 """The one remedy for each state, and the remedies that a finding can name instead."""

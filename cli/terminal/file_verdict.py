@@ -28,8 +28,8 @@ _ELSEWHERE = (
     (
         rb"pledger\x20backup \d",
         Sentence(
-            "{path} is a node's backup, and only its keys can check it: pledger node restore {path} --keys "
-            "COPY_OF_KEYS --check"
+            "{path} is a node's backup, which can only be checked with its keys: pledger node restore "
+            "{path} --keys COPY_OF_KEYS --check"
         ),
     ),
     (
@@ -48,7 +48,7 @@ _ELSEWHERE = (
     (
         rb"[a-z0-9.-]+/roster\n",
         Sentence(
-            "{path} has votes for a roster: pledger roster finish checks them together with that roster"
+            "{path} contains votes for a roster: pledger roster finish checks them together with that roster"
         ),
     ),
     (
@@ -77,8 +77,8 @@ def key_file_text(path: Path) -> str:
     """Describe a key file's owner and keys; raise `LedgerError` if the file is damaged."""
     public = read_public_keys(path)
     return Sentence(
-        "an undamaged key file of {name}, with the keys: {keys}. Only its passphrase can show that it is no "
-        "forgery",
+        "an undamaged key file of {name}, with the keys: {keys}. Without its passphrase, a forgery cannot "
+        "be ruled out",
         public.name,
         ", ".join(public.keys),
     )
@@ -101,8 +101,8 @@ def judge_of(path: str, data: bytes) -> Judge | None:
 def _judge_roster(roster: Roster, rosters: Sequence[Roster]) -> str:
     if all(version.hash != roster.hash for version in rosters):
         raise MissingData(
-            "this roster is no version of the ledger: it is a draft, or false. pledger roster show says "
-            "what it would change"
+            "this roster is not part of the ledger: it is a draft or a forgery. To see what it would "
+            "change, run pledger roster show"
         )
     return Sentence("version {version} of the roster of ledger {ledger}", roster.version, roster.ledger)
 
@@ -111,11 +111,13 @@ def _judge_entry(entry: Entry, rosters: Sequence[Roster]) -> str:
     header = entry.header
     root_keys = {roster.agencies.get(header.agency) for roster in rosters}
     if header.ledger_id != rosters[0].hash or header.author not in root_keys:
-        raise VerificationError("no root key of {agency} in this ledger has signed the entry", header.agency)
+        raise VerificationError(
+            "the entry is not signed by a root key of {agency} in this ledger", header.agency
+        )
     crypto.check_signature(*entry.signed_message)
     if not entry.bodies or records_root(list(map(public_hash, entry.bodies))) != header.records_root:
         raise VerificationError("the entry was changed after it was signed")
     return Sentence(
-        "an entry that a root key of {agency} has signed. That does not say whether it is in the log",
+        "an entry signed by a root key of {agency}. Whether it is in the log was not checked",
         header.agency,
     )

@@ -10,15 +10,13 @@ from ledger.verify.report import Check, LogProblem, Report
 from pledger.i18n import say, translated, translated_under
 
 LEDGER_VERIFIED = Sentence(
-    "No entry was changed, and each author had the right to write. The logs have only hashes of the "
-    "pupils' records, so nothing is said about their content."
+    "No entry was changed, and each author had the right to write. The pupils' records themselves were not "
+    "checked: the logs contain only their hashes."
 )
 _QUESTIONS: Mapping[Check, Sentence] = {
     "rosters": Sentence("Whether each version of the list of agencies is signed by those who may change it."),
-    "entries": Sentence(
-        "Whether each entry follows the one before, and is signed by a key that could write."
-    ),
-    "files": Sentence("Whether each file fits the signed entries."),
+    "entries": Sentence("Whether each entry links to the previous one, and is signed by an authorised key."),
+    "files": Sentence("Whether each file matches the signed entries."),
     "forks": Sentence("Whether each log has a single history."),
     "certified": Sentence("Whether the other agencies have cosigned the newest entries."),
     "witnesses": Sentence("Whether witnesses from outside the ledger have cosigned the logs."),
@@ -27,10 +25,10 @@ _QUESTIONS: Mapping[Check, Sentence] = {
 _ANSWERS: Mapping[Check, Sentence] = {
     "rosters": Sentence("Each version of the list of agencies is signed by those who may change it."),
     "entries": Sentence(
-        "Each entry follows the one before, and is signed by a key that could write on that day."
+        "Each entry links to the previous one, and is signed by a key that was authorised on that day."
     ),
-    "files": Sentence("Each file fits the signed entries, unless a note below names it."),
-    "forks": Sentence("These files show no fork without a repair."),
+    "files": Sentence("Each file matches the signed entries, unless it is mentioned in a note below."),
+    "forks": Sentence("These files show no unrepaired fork."),
     "certified": Sentence("A quorum of the agencies has cosigned each log."),
     "witnesses": Sentence("Outside witnesses have cosigned: {names}."),
     "since": Sentence("Each log continues the earlier dossier {path}."),
@@ -42,7 +40,7 @@ def meaning_of(findings: Findings) -> Iterator[str]:
     for fork in findings.forks:
         if fork.code == "log.rewritten":
             yield say(
-                "{agency} has signed two different histories of its log: it has replaced the earlier one.",
+                "{agency} has rewritten its log: it has signed a new history that replaces the earlier one.",
                 fork.agency,
             )
         else:
@@ -52,20 +50,20 @@ def meaning_of(findings: Findings) -> Iterator[str]:
             )
         if fork.cosigners:
             yield say("These witnesses have cosigned both histories: {names}.", ", ".join(fork.cosigners))
-    yield from map(_cause_text, findings.others[:1])
+    yield from map(_problem_text, findings.others[:1])
     for file in findings.false_cosignatures:
         yield say("{path} has a cosignature that is not valid.", file)
     for agency in dict.fromkeys(fork.agency for fork in findings.undecided_forks):
         yield say("This copy cannot show whether {agency} has repaired a fork: get another copy.", agency)
 
 
-def _cause_text(problem: LogProblem) -> str:
+def _problem_text(problem: LogProblem) -> str:
     text = translated_under(problem.code, problem.text)
     if problem.code == "leaf.version":
-        return say("Upgrade this program: a later version has written some entries.")
+        return say("Upgrade this program: some entries were written by a newer version.")
     if not problem.is_false:
         detail = f"{problem.log}: {text}" if problem.log and not problem.file else text
-        return say("Something is missing: {problem}.", detail)
+        return say("Verification is incomplete: {problem}.", detail)
     if problem.fault == "owner" and problem.index is not None:
         return say(
             "Verification failed at entry {index} of {origin}, which the agency has signed.",
@@ -80,9 +78,9 @@ def _cause_text(problem: LogProblem) -> str:
 def consequences_text(findings: Findings) -> str:
     """Return the line that stands for the problems that are folded away."""
     return say(
-        "{count} more problem may follow from that",
+        "{count} more problem may be a result of this",
         len(findings.consequences),
-        plural="{count} more problems may follow from that",
+        plural="{count} more problems may be a result of this",
     )
 
 
@@ -98,10 +96,14 @@ def check_lines(report: Report, findings: Findings, since: str | None) -> Mappin
         log.agency for log in report.logs
     }
     if not are_all_witnessed and findings.checks["since"] == "not_run":
-        lines["not_run"].append(say("Whether all agencies together have replaced an earlier history."))
+        lines["not_run"].append(say("Whether all agencies have colluded to replace an earlier history."))
     return lines
 
 
-def fault_of(problem: LogProblem) -> str:
-    """Return whose fault a problem is for people. The report's format has no word for nobody."""
-    return "nobody" if problem.code == "leaf.version" else problem.fault
+def cause_of(problem: LogProblem) -> str:
+    """Return the cause of a problem in words. ``--json`` has the code of the fault instead."""
+    if problem.code == "leaf.version":
+        return say("this program is too old")
+    if problem.fault == "bundle":
+        return say("this copy is damaged or forged") if problem.is_false else say("this copy is incomplete")
+    return say("the entry's author") if problem.fault == "author" else say("the agency that owns the log")

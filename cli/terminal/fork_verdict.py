@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,11 @@ _PROVES = {
     "leaf": "two checkpoints signed by the log key of {origin}, with different entries at index {index}",
     "opening": "two openings of {origin} with different log keys, both signed by the agency's root key",
 }
-"""Kind of evidence to a sentence that explains it."""
+"""The explanation of each kind of evidence."""
+KEY_NOT_PERSON = "The evidence identifies a key, not a person: a clone, a restore or a theft can cause it."
+BRANCH_COLUMNS = ("branch", "entries", "diverges at", "certified", "status")
+_STATUSES = {"part": "kept", "open": "unresolved", "ended": "cut off by roster", "late": "found after repair"}
+"""Readable names for the values of `ledger.forks.repair.BranchStatus`, which ``--json`` keeps."""
 
 
 def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
@@ -27,7 +32,7 @@ def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
     output.show(
         {"verdict": "proven", "bytes": len(raw), **fork_value(fork)},
         f"PROVEN: {explanation(fork)}",
-        "It accuses a key, not a person: a cloned or restored machine and a thief look the same.",
+        KEY_NOT_PERSON,
     )
 
 
@@ -63,6 +68,13 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
 def explanation(fork: Fork) -> str:
     """Return a sentence that explains the proven fork."""
     return _PROVES[fork.kind].format(index=fork.index, origin=fork.origin)
+
+
+def branch_row(branch: Mapping[str, Any]) -> list[object]:
+    """Return a branch's cells for `BRANCH_COLUMNS`. A running node reports only the branch's name."""
+    sizes = [branch.get(name, "") for name in ("size", "parts_at", "certified_size")]
+    status = branch.get("status", "")
+    return [branch["name"][:16] or "main", *sizes, _STATUSES.get(status, status)]
 
 
 def fork_value(fork: Fork) -> dict[str, Any]:

@@ -107,7 +107,7 @@ def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
     """Return the ledger that an unfinished agency has asked to join, at the address of ``typed`` if given."""
     unfinished = setup.read_unfinished(options.directory)
     if unfinished is None or not unfinished.invitation:
-        raise Usage("{directory} is an agency already: choose another --dir", options.directory)
+        raise Usage("{directory} already contains an agency: choose another --dir", options.directory)
     check_same_agency(options, load_config(options.directory))
     first = parse_invitation(unfinished.invitation)
     if typed is not None and typed.ledger_id != first.ledger_id:

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from cli.terminal import output
 from ledger.errors import VerificationError
 from ledger.log.layout import Progress
-from ledger.sentence import Sentence
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
@@ -74,25 +73,6 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
         return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new, demands.witnesses)
 
 
-def explain(audit: Audit) -> list[str]:
-    """Return sentences that explain the numbers in the table of logs."""
-    report = audit.report
-    if not report.logs:
-        return []
-    size = say(
-        "{entries} in {logs}. An entry is one signed step, such as a list of records or the right to write.",
-        Sentence("{count} entry", report.entries, plural="{count} entries"),
-        Sentence(
-            "the log of {count} agency",
-            len({log.agency for log in report.logs}),
-            plural="the logs of {count} agencies",
-        ),
-    )
-    if len(audit.rosters[-1].agencies) == 1:
-        return [size, say("Only other agencies can certify an entry, and this ledger has no others.")]
-    return [size, say("An entry is certified once enough agencies have cosigned it.")]
-
-
 def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:
     """Return the lines about the comparison with an earlier dossier, if the ledger continues one."""
     if added is None:
@@ -111,7 +91,7 @@ def _check_usable(place: str, old: Audit) -> None:
     )
     if is_damaged or not logs or not all(log.is_whole for log in logs):
         raise VerificationError(
-            "{path} cannot be the earlier dossier: {problem}", place, old.report.problems[0]
+            "{path} cannot be used with --since: {problem}", place, old.report.problems[0]
         )
 
 

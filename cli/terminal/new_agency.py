@@ -55,7 +55,7 @@ def ask_about(
     if title is None:
         title = output.ask_line(say("Name of the school")) or None
     if town is None:
-        town = output.ask_line(say("Its town (or nothing)")) or None
+        town = output.ask_line(say("The school's town (Enter to skip)")) or None
     if telephone is None:
         telephone = _ask_telephone()
     return title, town, telephone
@@ -63,7 +63,7 @@ def ask_about(
 
 def _ask_telephone() -> str | None:
     """Return the number that a person types; None for no answer. A wrong answer is asked again."""
-    while telephone := output.ask_line(say("Its telephone, for families (or nothing)")):
+    while telephone := output.ask_line(say("The school's telephone number for families (Enter to skip)")):
         try:
             check_telephone(telephone)
         except Malformed as error:
@@ -77,8 +77,8 @@ def check_same_agency(options: AgencyOptions, config: Config) -> None:
     """Raise `Usage` if the options contradict the agency that an earlier attempt has made."""
     if options.agency not in (None, config.agency) or options.url not in (None, config.url):
         raise Usage(
-            "{directory} has agency {agency} at {url} already: go on without --agency and --url, or choose "
-            "another --dir",
+            "{directory} already contains agency {agency} at {url}: run the command without --agency and "
+            "--url, or choose another --dir",
             options.directory,
             config.agency,
             config.url,
@@ -135,8 +135,8 @@ def ask_networks(
             output.remark(say("This node will not connect to {url}.", url))
         else:
             raise Usage(
-                "{url} is a private address, and a node connects only to the private networks that you name: "
-                "add --network {network}, or the larger network in which all nodes stand",
+                "{url} is a private address, and a node connects only to private networks that you allow: "
+                "add --network {network}, or a larger network that contains all nodes",
                 url,
                 network,
             )
@@ -165,6 +165,6 @@ def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
         yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
     for path in map(Path, key_files):
         if path.exists() and system.is_on_one_disk(path, directory):
-            yield say("Before real use, move this key to a stick: {path}", path)
+            yield say("Before real use, move this key to a USB drive: {path}", path)
         else:
             yield say("Keep this key in a safe, in two copies: {path}", path)

@@ -28,7 +28,7 @@ class NodeCommands:
         """The command that stops the node for good, or else words for that."""
         if self._service:
             return self._systemctl("disable --now")
-        return say("end the program pledger node run --dir {dir} (Ctrl-C)", self.folder)
+        return say("press Ctrl-C where pledger node run --dir {dir} is running", self.folder)
 
     @property
     def restart(self) -> str:

@@ -34,7 +34,12 @@ def await_own_node(workspace: WorkspaceFolder) -> None:
     ledger_id = workspace.settings.ledger_id
     while _is_starting(url, ledger_id) and (waited_s := time.monotonic() - start_s) < START_MAX_S:
         if waited_s > QUIET_S and not is_told:
-            output.remark(say("Waiting for the node at {url}. It is started by: pledger node run", url))
+            output.remark(
+                say(
+                    "Waiting for the node at {url}. If it is not running, start it with: pledger node run",
+                    url,
+                )
+            )
             is_told = True
         time.sleep(POLL_S)
 

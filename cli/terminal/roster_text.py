@@ -69,15 +69,15 @@ def _agency_changes(previous: Roster, roster: Roster) -> Iterator[str]:
     for name, end in roster.final_heads.items():
         if name in roster.agencies:
             yield say(
-                "Replace the root key of agency {agency}. Its log goes on in era {era}.", name, end.next_era
+                "Replace the root key of agency {agency}. Its log continues in era {era}.", name, end.next_era
             )
         else:
             yield say("Remove agency {agency}.", name)
             yield say(
                 "This is final. The schools of {agency} can record nothing more, and their rights can be "
                 "neither renewed nor revoked. Its families get no new slips, shares, links or awards. As "
-                "long as its node runs, they can still read, say no, erase and undo, and staff can read "
-                "until their rights end.",
+                "long as its node runs, they can still read, object, withdraw consent, erase records and "
+                "cancel requests, and staff can read until their rights expire.",
                 name,
             )
         yield say(
@@ -151,7 +151,7 @@ def _in_words(value: Json) -> str:
 def last_write_text(roster: Roster) -> str:
     """Return a line that says until which day staff may write."""
     if roster.last_write_day is None or roster.last_write_day > day_number(datetime.date.max):
-        return say("Staff may write without a last day.")
+        return say("There is no end date for writing records.")
     return say("Staff may write until {day}.", day_of(roster.last_write_day))
 
 

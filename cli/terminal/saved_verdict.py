@@ -32,7 +32,7 @@ def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> 
         {"what": file.what, "file": file.file, "records": [record.hex() for record in file.records]}
         for file in convicted
     ]
-    verdict = list(map(_accusation, convicted)) or [say("These files show no fault of the node.")]
+    verdict = list(map(_accusation, convicted)) or [say("These files show no misconduct by the node.")]
     unchecked = say(
         "Not checked: whose records these are, the parts of the file that have no proof, "
         "and whether a key that signed a record was stolen."
@@ -51,16 +51,16 @@ def _without_wrapping(name: str, data: bytes) -> bytes:
 
 def _summary(name: str, saved: SavedRecords) -> str:
     """Summarise a family's saved file: how many records, and whether the node signed a list of them."""
-    stand = say(
+    records = say(
         "{path}: {count} record, which is in the log",
         name,
         len(saved.records),
         plural="{path}: {count} records, all of which are in the log",
     )
     if saved.inventory is None:
-        return say("{text}; without a signed inventory", stand)
+        return say("{text}; without a signed inventory", records)
     return say(
-        "{text}; with the inventory that the node signed at {size} entries", stand, saved.inventory.size
+        "{text}; with the inventory that the node signed at {size} entries", records, saved.inventory.size
     )
 
 
@@ -69,12 +69,13 @@ def _accusation(conviction: Conviction) -> str:
     names = ", ".join(record.hex()[:16] for record in conviction.records)
     if conviction.what == "contradiction":
         return say(
-            "PROVEN FALSE: the node signed two inventories of one child at one state of its log. Only one of "
-            "them has {records}",
+            "PROVEN FALSE: the node signed two different inventories of the same child's records at the "
+            "same log size. Only one of them lists {records}",
             names,
         )
     return say(
-        "PROVEN FALSE: the node signed {path} without {records}, which was in its log by then",
+        "PROVEN FALSE: the inventory that the node signed in {path} omits {records}, which its log already "
+        "contained",
         conviction.file,
         names,
     )

@@ -97,7 +97,7 @@ def plan_agency(
     check_name(ledger, "ledger")
     check_title(title)
     if (directory / FILE_NAME).exists():
-        raise Usage("{directory} is an agency already: choose another --dir", directory)
+        raise Usage("{directory} already contains an agency: choose another --dir", directory)
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
     )
@@ -121,7 +121,7 @@ def plan_agency(
 def check_new_key_file(path: Path) -> None:
     """Raise `Usage` unless a key can be written to ``path``, which the operator has named."""
     if path.exists() or not path.parent.is_dir():
-        raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", path)
+        raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 
 def check_port(plan: AgencyPlan) -> None:
@@ -152,7 +152,7 @@ def free_loopback_url(directory: Path) -> str:
         if f'127.0.0.1:{port}"'.encode() not in settings:
             with suppress(StoreError), bind("127.0.0.1", port):
                 return f"http://127.0.0.1:{port}"
-    raise Usage("no usual port of this machine is free: name the node's address with --url")
+    raise Usage("all the default ports on this machine are in use: give the node's address with --url")
 
 
 def id_from(title: str) -> str:
@@ -208,7 +208,7 @@ def read_public_files(paths: Sequence[Path]) -> list[PublicFile]:
     """
     public = [_read_public_file(path) for path in paths]
     if len({file.agency for file in public}) != len(public):
-        raise Usage("an agency is named twice")
+        raise Usage("two of the files describe the same agency")
     return public
 
 

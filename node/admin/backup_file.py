@@ -93,7 +93,11 @@ def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupM
         for member in tar:
             content = tar.extractfile(member) if member.isfile() else None
             if content is None:
-                raise Malformed("a backup has no file {name}: made by a newer pledger?", member.name)
+                raise Malformed(
+                    "the backup contains an unexpected file {name}: was it made by a newer version of "
+                    "pledger?",
+                    member.name,
+                )
             yield BackupMember(
                 name=member.name, size_bytes=member.size, made_s=int(member.mtime), content=content
             )
@@ -176,11 +180,13 @@ class _DecryptingReader:
         number = int.from_bytes(stream.read(_NUMBER_BYTES))
         key = wrapping.key(number)
         if number > wrapping.newest:
-            raise StoreError("{path} is older than this backup: take its newest copy", wrapping.path)
+            raise StoreError(
+                "{path} is older than this backup: use the newest copy of the keys", wrapping.path
+            )
         if key is None:
             raise StoreError(
-                "{path} no longer opens, because it contains records that families had erased: take a newer "
-                "backup",
+                "{path} can no longer be decrypted, because it contains records that have since been erased "
+                "at a family's request: use a newer backup",
                 name,
             )
         own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))

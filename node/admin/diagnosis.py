@@ -39,11 +39,15 @@ def find_reason(config: Config, hour: int) -> str | None:
     if not is_begun(config.log_database):
         return RESTORED if stale else None
     if stale and stale.remedy == "restore":
-        raise Usage("a new era cannot mend this, so ask the doctor: {detail}", stale.detail)
+        raise Usage(
+            "pledger repair cannot fix this problem, so run pledger node doctor: {detail}", stale.detail
+        )
     with AgencyFiles(config) as files:
         origin, rosters = files.origin, files.rosters
         if config.agency not in rosters[-1].agencies:
-            raise Usage("{agency} has left the ledger, so its log gets no new era", config.agency)
+            raise Usage(
+                "{agency} has left the ledger, so its log is closed and cannot be repaired", config.agency
+            )
         ends = [
             roster.final_heads[config.agency] for roster in rosters if config.agency in roster.final_heads
         ]
@@ -61,7 +65,7 @@ def find_reason(config: Config, hour: int) -> str | None:
     if lacking := lacking_keys(config):
         if set(lacking) == CARD_SECRETS:
             raise Usage(
-                "keys/node.key is another node's file, and a new era cannot mend that: ask the doctor"
+                "keys/node.key belongs to another node, which a repair cannot fix: run pledger node doctor"
             )
         return "key_lost"
     status = own_status(config)
@@ -104,6 +108,8 @@ def wait_for_era(config: Config, opening: Entry) -> EraOutcome:
         if status.get("refused_opening") == opening.header.entry_id.hex():
             return EraOutcome("refused", restore_sentence(status["opening"], status["sentences"]))
         if time.monotonic() > end:
-            return EraOutcome("waiting", Sentence("it has not answered in {seconds} s", int(OPENING_S)))
+            return EraOutcome(
+                "waiting", Sentence("the node did not answer within {seconds} s", int(OPENING_S))
+            )
         time.sleep(PAUSE_S)
     return EraOutcome("signed")

@@ -176,7 +176,9 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         raise Usage("only root can install a node: type the command with sudo")
     if server.is_real and any(program.is_relative_to(home) for home in ("/home", "/root")):
         raise Usage(
-            "a service may not run {program} in a home folder: install pledger in /opt/pledger", program
+            "the service cannot run {program}, because it is in a home folder: install pledger in "
+            "/opt/pledger",
+            program,
         )
     files = [
         *_unit_steps(server, program),
@@ -187,7 +189,7 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         *_link_steps(server.root / "usr/local/bin/pledger", program),
     ]
     if files and server.is_real and Path("/run/systemd/system").is_dir():
-        files.append(InstallStep("let systemd read the units", partial(_run, "systemctl", "daemon-reload")))
+        files.append(InstallStep("reload the systemd units", partial(_run, "systemctl", "daemon-reload")))
     return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
 
 
@@ -287,7 +289,7 @@ def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
         if not path.is_dir():
             yield InstallStep(f"make the folder {path}", partial(make, path, mode))
         elif system.is_root() and (ids is None or system.owner_of(path) != ids[0]):
-            yield InstallStep(f"give {path} to the user {USER}", partial(make, path, mode))
+            yield InstallStep(f"change the owner of {path} to {USER}", partial(make, path, mode))
 
 
 def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[InstallStep]:

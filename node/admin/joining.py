@@ -154,8 +154,8 @@ def is_admitted(config: Config, ledger: InvitedLedger) -> bool:
     [public] = read_public_files([config.directory / PUBLIC_FILE])
     if set(member.root_keys.values()) != {public.root_key} or member.final_heads:
         raise Conflict(
-            "the roster has given the id {agency} to another root key, or has dropped it: ask the agencies "
-            "why. To try again, join with another --agency and --dir",
+            "in the roster, the id {agency} belongs to another root key or has been removed: ask the "
+            "agencies why. To try again, join with another --agency and --dir",
             config.agency,
         )
     return True

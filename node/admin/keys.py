@@ -67,7 +67,8 @@ def check_root_key(config: Config, root: RootKey) -> None:
     rosters, _ = load_rosters(config)
     if has_left(config.agency, rosters):
         raise Usage(
-            "{agency} has left the ledger, so its root key signs nothing more. Its node needs no repair",
+            "{agency} has left the ledger, so its root key can no longer sign anything. Its node needs no "
+            "repair",
             config.agency,
         )
     if rosters[-1].agencies.get(config.agency) != root.signer.public_key:

@@ -85,7 +85,7 @@ def first_roster(changes: DraftChanges) -> Roster:
     ledgers = sorted({file.ledger for file in changes.public})
     if len(ledgers) != 1:
         raise Usage(
-            "give the agency.json of every agency, all of one ledger, not {ledgers}",
+            "give the agency.json of every agency; all files must name the same ledger (found: {ledgers})",
             ", ".join(ledgers) or "none",
         )
     _check_recovery(changes.roots, changes.recovery_key)
@@ -118,7 +118,7 @@ def next_roster(
         )
     if unknown := sorted(set(leaving) - set(before.agencies)):
         raise Usage(
-            "--leave {unknown}: version {version} has {agencies}",
+            "--leave {unknown}: there is no such agency in roster version {version}, which lists {agencies}",
             unknown[0],
             before.version,
             ", ".join(before.agencies),
@@ -157,9 +157,10 @@ def check_recovery_handover(earlier: Sequence[Roster], roster: Roster) -> None:
     held = {version.recovery_key for version in earlier if len(version.agencies) == 1}
     if len(roster.agencies) > 1 and roster.recovery_key in held:
         raise Usage(
-            "two agencies need a new recovery key, because the first could remove the second with the old "
-            "key. An outsider makes it with pledger join INVITATION --recovery, and the first agency admits "
-            "both check codes at once. With two new agencies at once, no such key is needed"
+            "a ledger of two agencies needs a new recovery key, because the first agency could use the old "
+            "key to remove the second. An independent person creates the key with pledger join INVITATION "
+            "--recovery, and the first agency admits both check codes at once. If two agencies join "
+            "together, no such key is needed"
         )
 
 
@@ -182,8 +183,8 @@ def check_retention(previous: Roster, roster: Roster, *, may_shorten: bool) -> N
     changes = shortenings(previous.record_schema, roster.record_schema)
     if changes and not may_shorten:
         raise Usage(
-            "version {version} shortens the months for which records are kept ({changes}), so every agency "
-            "would destroy older records. If that is meant, add --shorten-retention",
+            "version {version} shortens the retention of records (in months: {changes}), so every agency "
+            "would destroy older records. If you intend that, add --shorten-retention",
             roster.version,
             "; ".join(f"{one.kind}: {one.months_before} -> {one.months_after}" for one in changes),
         )
@@ -219,7 +220,8 @@ def _check_titles_kept(before: Roster, changes: DraftChanges, ended: Sequence[st
     for name in ended:
         if changes.titles.get(name, before.titles[name]) != before.titles[name]:
             raise Usage(
-                "{name} cannot get a new title with a new root key: write {title} into its agency.json",
+                "{name} cannot change its title and its root key at the same time: put the title {title} in "
+                "its agency.json",
                 name,
                 repr(before.titles[name]),
             )
@@ -229,8 +231,8 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
     """Raise `Usage` if there is no recovery key, and a ledger with so few agencies needs this key."""
     if len(agencies) < RECOVERY_BELOW and recovery_key is None:
         raise Usage(
-            "with one or two agencies an outside --recovery-key is needed, or a lost key ends the ledger: "
-            "make one with pledger roster recovery-key"
+            "a ledger of one or two agencies needs a --recovery-key, or else a lost root key could never be "
+            "replaced: create one with pledger roster recovery-key"
         )
 
 

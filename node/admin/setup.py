@@ -100,7 +100,7 @@ def check_place(directory: Path, key_files: Sequence[Path]) -> None:
             raise Usage("{path} exists already and is not overwritten: choose another folder", path)
     for path in key_files:
         if path.parent != directory / "keys" and not path.parent.is_dir():
-            raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", path)
+            raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 
 def make_new_keys(
@@ -168,7 +168,7 @@ def _stored_passphrase(directory: Path) -> str | None:
     passphrase = read_stored_passphrase(directory)
     if passphrase is None or not system.is_private(path):
         raise Usage(
-            "{path} belongs to other users, or they can read it: move it away, or name the passphrase with "
+            "{path} is owned or readable by other users: move it elsewhere, or give the passphrase with "
             "--node-passphrase-file",
             path,
         )
@@ -204,6 +204,6 @@ def _sheet_text(plan: AgencyPlan, passphrases: Mapping[str, str]) -> str:
         say("Passphrases of agency {agency} in ledger {ledger}", plan.agency, plan.ledger),
         *(f"{what}\n    {passphrase}" for what, passphrase in passphrases.items()),
         say("Print this sheet, put it into a safe apart from the key files, and delete the file."),
-        say("Nobody can restore these passphrases."),
+        say("If these passphrases are lost, nobody can recover them."),
     ]
     return "\n\n".join(paragraphs) + "\n"

@@ -39,9 +39,9 @@ def note_draft(lists: Sequence[Path], key: bytes, draft: Roster, *, may_overrule
         old.startswith(start) and old != line for path in lists for old in known[path]
     ):
         raise Conflict(
-            "this key has signed another draft of version {version}, and that vote never expires: whoever "
-            "has enough votes for it can give the ledger a second history. Add --overrule only if all "
-            "agencies have agreed to abandon that draft",
+            "this key has already signed another draft of version {version}, and that vote never expires: "
+            "anyone with enough votes for that draft could put a conflicting roster in force. Add "
+            "--overrule only if all agencies have agreed to abandon that draft",
             draft.version,
         )
     first, *others = lists

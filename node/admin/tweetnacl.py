@@ -30,9 +30,9 @@ class NotFetched(StoreError):
 
     def __init__(self, problem: object) -> None:
         super().__init__(
-            "TweetNaCl was not fetched: {problem}. Without it the families' page works only in browsers of "
-            "2025 or later. Type this command again when npm works, or add --tweetnacl FILE, with {name} "
-            "from the npm package {package}",
+            "TweetNaCl could not be downloaded: {problem}. Without it the families' page works only in "
+            "browsers of 2025 or later. Run this command again when npm works, or add --tweetnacl FILE, "
+            "with {name} from the npm package {package}",
             problem,
             tweetnacl.FILE.name,
             tweetnacl.PACKAGE,
@@ -84,7 +84,7 @@ def _download() -> bytes:
                 check=True,
             )
         except subprocess.SubprocessError as error:
-            raise NotFetched(Sentence("npm could not download it")) from error
+            raise NotFetched(Sentence("npm failed")) from error
         [package] = Path(folder).glob("*.tgz")
         return _script_in(package)
 

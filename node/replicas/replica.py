@@ -140,7 +140,11 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
     key = log_key(opened)
     if key is None:
-        raise Refused(judged.violations) if judged.violations else VerificationError("no opening at index 0")
+        raise (
+            Refused(judged.violations)
+            if judged.violations
+            else VerificationError("the log does not begin with a valid opening entry")
+        )
     return key
 
 

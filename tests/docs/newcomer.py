@@ -28,13 +28,13 @@ class Newcomer:
         plain = {
             "Name of the agency that runs the node": agency,
             "Name of the school": school,
-            "Its town (or nothing)": "",
-            "Its telephone, for families (or nothing)": "01632 960123",
+            "The school's town (Enter to skip)": "",
+            "The school's telephone number for families (Enter to skip)": "01632 960123",
             "Since when has the pupil attended this class? (YYYY-MM-DD)": str(now().date()),
             "Number (or nothing)": "1",
             "Has the family been given this notice?": "y",
             "Vote for version {version} of the roster?": "y",
-            "Open a new era of {agency}'s log? It cannot be taken back.": "y",
+            "Open a new era of {agency}'s log? This cannot be undone.": "y",
             "Join the ledger with this roster?": "y",
         }
         self.answers: dict[str, Callable[[str], str]] = {

@@ -179,7 +179,7 @@ def test_an_undone_erasure_and_a_barred_parent_do_not_come_back(any_district: Di
     district.restore(backup)
 
     assert kinds_seen(father) == set()
-    assert district.waiting_schools() == ["school-1 (computers to hear from: 1)"]
+    assert district.waiting_schools() == ["school-1 (staff computers that have not reconnected: 1)"]
     catch_up(district.clerk)
     assert district.waiting_schools() == []
     assert father.ask("see") == {"ended": 1, "stolen": 0}
@@ -370,11 +370,12 @@ def test_each_school_waits_for_all_its_own_clerks(district: District) -> None:
     district.restore(backup)
     catch_up(district.clerk, colleague_of(district.clerk, "new"))
     assert district.waiting_schools() == [
-        "school-1 (computers to hear from: 1), school-2 (computers to hear from: 1)"
+        "school-1 (staff computers that have not reconnected: 1), "
+        "school-2 (staff computers that have not reconnected: 1)"
     ]
     assert kinds_seen(district.father) == set()
     catch_up(colleague)
-    assert district.waiting_schools() == ["school-2 (computers to hear from: 1)"]
+    assert district.waiting_schools() == ["school-2 (staff computers that have not reconnected: 1)"]
     assert "subject_result" in kinds_seen(district.mother)
     assert district.father.ask("see")["ended"]
     catch_up(clerk_of(agency, agency.directory.with_name("other"), "other", unit="school-2"))
@@ -401,7 +402,7 @@ def test_forms_and_slips_come_back_from_several_computers_in_any_order(district:
     district.restore(backup)
 
     catch_up(clerk, colleague)
-    assert district.waiting_schools() == ["school-1 (computers to hear from: 1)"]
+    assert district.waiting_schools() == ["school-1 (staff computers that have not reconnected: 1)"]
     catch_up(teacher)
     assert district.waiting_schools() == []
     assert len(district.mother.ask("see")["keys"]) == 2

@@ -119,7 +119,7 @@ def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
             shutil.rmtree(agency.directory / "data")
             shutil.move(base / f"{agency.name}.old", agency.directory / "data")
         with running_with():
-            assert "its own node lacks" in say(
+            assert "own node no longer has" in say(
                 "export", "--from", district.url, "-o", base / "newspaper", code=1
             )
         with running_with("other", "another"):

@@ -185,7 +185,7 @@ def test_init_asks_again_for_a_telephone_number_and_later_names_the_next_command
     words = ("init", "--agency", "district", "--url", founder.url, "--school-title", SCHOOL, "--town", "Wren")
     said = founder.say(*words, answers=["ask me", "020 7946 0000"])
     assert "'ask me' is not a telephone number" in said and "Founded ledger" in said
-    assert "pledger node run starts its node" in founder.say("init", code=2)
+    assert "start its node with pledger node run" in founder.say("init", code=2)
 
 
 def test_portfolio_and_verify_say_what_still_waits(user: NewUser) -> None:
@@ -198,7 +198,9 @@ def test_portfolio_and_verify_say_what_still_waits(user: NewUser) -> None:
     assert {record["state"] for record in user.ask("portfolio", "p1")["records"]} == {"accepted"}
     said = user.say("verify")
     assert (
-        "VERIFIED" in said and "Not covered" not in said and "An auditor must get it from elsewhere" in said
+        "VERIFIED" in said
+        and "Not covered" not in said
+        and "An auditor must get it from an independent" in said
     )
 
 
@@ -209,12 +211,16 @@ def test_an_invitation_refuses_a_history_without_its_roster(user: NewUser, tmp_p
     user.run("prove", entry["records"][0], "-o", "award.json")
     user.run("verify")
     user.run("export", "--from", user.url, "-o", "dossier.zip")
-    assert "belongs to no ledger" in auditor.say("verify", code=2)
-    assert "second future" in auditor.say("verify", "dossier.zip", "--ledger", invitation.ledger_id.hex())
+    assert "no ledger is set up" in auditor.say("verify", code=2)
+    assert "conflicting membership list" in auditor.say(
+        "verify", "dossier.zip", "--ledger", invitation.ledger_id.hex()
+    )
     other = replace(invitation, roster_hash=os.urandom(32))
     for before in ((), ("dossier.zip", "--ledger"), ("award.json", "--ledger")):
         said = auditor.say("verify", *before, invitation)
-        assert "VERIFIED" in said and "second future" not in said and "from elsewhere" not in said
+        assert (
+            "VERIFIED" in said and "conflicting membership list" not in said and "An auditor must" not in said
+        )
         assert "a second history" in auditor.say("verify", *before, other, code=1)
 
 

@@ -35,7 +35,7 @@ def check_founded(founder: NewUser, nodes: Nodes) -> None:
     assert [row["key"] for row in founder.ask("staff", "list")["staff"]] == [key]
 
 
-@pytest.mark.parametrize(("language", "warning"), [("en", "Nobody witnesses"), ("ru", "никто не заверяет")])
+@pytest.mark.parametrize(("language", "warning"), [("en", "No other agency"), ("ru", "пока не заверяет")])
 def test_a_person_answers_four_questions_and_invents_one_passphrase(
     founder: NewUser, nodes: Nodes, language: str, warning: str
 ) -> None:
@@ -70,7 +70,7 @@ def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: Ne
 
 def test_a_server_gets_no_workspace_and_its_keys_go_to_a_stick(founder: NewUser, tmp_path: Path) -> None:
     words = ("init", "--url", "https://school.example", "--no-school", "--keys-to", tmp_path / "stick")
-    assert "is the stick mounted?" in founder.say(*words, code=2) and not founder.files()
+    assert "is the USB drive mounted?" in founder.say(*words, code=2) and not founder.files()
     (tmp_path / "stick").mkdir()
     assert {Path(path).parent.name for path in founder.ask(*words)["key_files"]} == {"stick"}
     assert sorted(path.name for path in (founder.directory / "keys").iterdir()) == [
@@ -141,7 +141,7 @@ def test_a_second_init_deletes_no_key(founder: NewUser, tmp_path: Path) -> None:
     founder.init("--no-school", "--keys-to", tmp_path)
     other = NewUser(tmp_path / "other")
     assert "is not overwritten" in other.say("init", "--no-school", "--keys-to", tmp_path, code=2)
-    assert "is an agency already" in founder.say("init", code=2)
+    assert "already contains an agency" in founder.say("init", code=2)
     (founder.directory / "node.toml").unlink()
     before = founder.files()
     for _ in range(2):

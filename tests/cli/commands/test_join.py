@@ -110,7 +110,7 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     feed, roster, marks = beside(founder, "feed"), tmp_path / "class.csv", tmp_path / "marks.jsonl"
     made = feed.ask("join", founder.ask("invite", "--school", "school-7")["invitation"])
     rights = ("--role", "feed", "--kinds", "subject_result", "--until", LAST_DAY, "--yes")
-    assert "has one key so far" in founder.say("admit", made["check_code"], *rights)
+    assert "Only one person at" in founder.say("admit", made["check_code"], *rights)
     at_rest(nodes)
     assert feed.ask("join")["is_admitted"]
     roster.write_text(ROSTER, encoding="utf-8")
@@ -147,7 +147,7 @@ def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(foun
     for meant in (("--school", "otters"), ("--issuer", "school-7")):
         assert "asks for --school school-7" in founder.say("admit", code, *RIGHTS, *meant, code=2)
     said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
-    assert "school-7 has staff already, and is called school-7 so far" in said
+    assert "school-7 already has staff, and is currently called school-7" in said
     assert len(founder.ask("staff", "list")["staff"]) == 1
     founder.say("admit", code, *RIGHTS, "--school", "school-7")
 
@@ -207,7 +207,7 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
         recovery_code(founder, "own"),
     )
     before = founder.files()
-    assert "need a new recovery key" in founder.say("admit", code, "--yes", code=2)
+    assert "needs a new recovery key" in founder.say("admit", code, "--yes", code=2)
     assert "and only one" in founder.say("admit", code, notary, own, "--yes", code=2)
     assert founder.files() == before
     said = founder.say("admit", code, own, "--yes")
@@ -233,7 +233,7 @@ def test_a_newcomer_refuses_the_founders_old_recovery_key(
         patch.setattr("node.admin.roster_drafts.check_recovery_handover", lambda *_: None)
         founder.say("admit", code, "--yes")
     monkeypatch.setattr(joining, "check_recovery_code", lambda *_: None)
-    assert "need a new recovery key" in sport.say("join", "--yes", "--recovery-code", WRONG_CODE, code=2)
+    assert "needs a new recovery key" in sport.say("join", "--yes", "--recovery-code", WRONG_CODE, code=2)
 
 
 def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
@@ -252,7 +252,7 @@ def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
     assert "has agency sport" in sport.say("join", "--agency", "football", code=2)
     founder.say("admit", code, other, "--yes")
     assert "sport has joined" in sport.say("join", "--wait", "--yes")
-    assert "is an agency already" in sport.say("join", "--agency", "sport", code=2)
+    assert "already contains an agency" in sport.say("join", "--agency", "sport", code=2)
 
 
 def test_a_new_invitation_hides_no_version_from_a_waiting_agency(founder: NewUser) -> None:
@@ -272,7 +272,7 @@ def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
     code = twin.ask("join", invitation_of(founder), "--agency", "sport", "--url", twin.url)["check_code"]
     founder.say("admit", code, other, "--yes")
     assert "to another root key" in sport.say("join", "--yes", code=4)
-    assert "was used" in founder.say("admit", code, "--yes", code=4)
+    assert "has been used" in founder.say("admit", code, "--yes", code=4)
 
 
 def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
@@ -327,7 +327,7 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
     key = shutil.move(centre.directory / "keys" / "root.key", tmp_path)
     centre.say("admit", code, "-o", draft)
     centre.say("roster", "sign", draft, "--root-key", key, "-o", vote)
-    assert "not a vote for this draft" in centre.say("roster", "post", draft, draft, code=2)
+    assert "is not for this draft" in centre.say("roster", "post", draft, draft, code=2)
     assert [version_at(node) for node in nodes.served] == [2, 2, 2]
     centre.say("roster", "post", draft, vote)
     wait_for(lambda: [version_at(node) for node in nodes.served] == [3, 3, 3], "the roster to take effect")
@@ -367,7 +367,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
         founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
-    assert "is in force" in founder.say("roster", "sign", *rival, code=4)
+    assert "is already in force" in founder.say("roster", "sign", *rival, code=4)
     sport.say("join", "--yes", "--recovery-code", notary)
     true = invitation_of(founder)
     founder.say("join")

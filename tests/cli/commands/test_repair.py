@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from cli.terminal.fork_verdict import branch_row
 from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
 from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.operator_commands import ask, founded, registrar, say
@@ -81,3 +82,10 @@ def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) 
     assert not (sport / "era.entry").exists()
     ask("repair", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
     assert not (tmp_path / "twice").exists()
+
+
+def test_the_table_of_branches_has_words_for_the_statuses() -> None:
+    branch = {"name": "", "size": 7, "parts_at": 5, "certified_size": 6}
+    rows = [branch_row(branch | {"status": status}) for status in ("part", "open", "closed")]
+    assert rows == [["main", 7, 5, 6, word] for word in ("kept", "unresolved", "closed")]
+    assert branch_row({"name": "a" * 64}) == ["a" * 16, "", "", "", ""], "as a running node reports it"

@@ -78,7 +78,7 @@ def test_a_wrong_root_key_or_passphrase_changes_nothing(district: Agency, tmp_pa
         words = (*command, "--dir", district.directory, "--yes", "--root-key")
         assert "does not open" in say(*words, keys / "root.key", "--root-passphrase-file", wrong, code=None)
         assert "no root key" in say(*words, keys / "node.key", code=2)
-    assert "stick" in say(
+    assert "USB drive" in say(
         *NEW, "--dir", tmp_path / "north", "--root-key", tmp_path / "usb" / "root.key", code=2
     )
     assert files_in(tmp_path) == before

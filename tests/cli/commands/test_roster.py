@@ -103,14 +103,14 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     false["final_heads"]["north"]["root"] = "ab" * 32
     (path := tmp_path / "false.json").write_text(json.dumps(false))
     said = say("roster", "sign", path, "--dir", made["sport"].directory, "-o", target, code=1)
-    assert "do not sign it" in said and not target.exists()
+    assert "do not sign the roster" in said and not target.exists()
     signatures = signed(roster, rest)
     assert "has version 2" in finish(roster, signatures, made["centre"])
     assert versions(made["centre"]) == [1, 2]
 
 
 def test_the_vote_says_what_leaving_means() -> None:
-    assert "read, say no, erase and undo" in " ".join(describe_changes(*drop(4)))
+    assert "read, object, withdraw consent, erase records" in " ".join(describe_changes(*drop(4)))
 
 
 def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
@@ -162,7 +162,7 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
     write_secret(outside, "recovery", "recovery")
     roster, here = tmp_path / "next.json", ("--dir", made["district"].directory)
     said = say("roster", "draft", "--next", public("north", tmp_path), *here, "-o", roster)
-    assert "needs 2 signatures of: test/district/root, test/sport/root, test/recovery" in said
+    assert "needs 2 signatures from: test/district/root, test/sport/root, test/recovery" in said
     signatures = signed(roster, [made["district"]])
     finish(roster, signatures, made["district"], code=1)
     sign = ("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")

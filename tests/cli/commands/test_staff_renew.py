@@ -46,7 +46,7 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
     def warnings() -> list[bool]:
         listed = say("staff", "list", "--agency-dir", directory)
         examined = say("node", "doctor", "--dir", directory, code=None)
-        return ["rights end" in text for text in (first_page(office), listed, examined)]
+        return ["rights end" in first_page(office), *("rights expire" in text for text in (listed, examined))]
 
     def is_notified() -> bool:
         return bool(ask("node", "doctor", "--notify", "--dir", directory, code=None)["notified"])
@@ -55,7 +55,7 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
     assert is_notified() and not is_notified()
     registrar.grant(new_clerk, in_days(20))
     assert is_notified() and not is_notified()
-    assert "rights end" in say("staff", "revoke", key("gone").public_key.hex(), "--agency-dir", directory)
+    assert "rights expire" in say("staff", "revoke", key("gone").public_key.hex(), "--agency-dir", directory)
     with unlocked_office(new_clerk.home) as office:
         assert warnings() == [True] * 3
         assert len(registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"]) == 1

@@ -41,19 +41,28 @@ def test_since_fails_on_a_rewrite(tmp_path: Path) -> None:
 def test_an_earlier_dossier_that_is_cut_proves_nothing(tmp_path: Path) -> None:
     words = words_for(tmp_path, 1, 2)
     next((tmp_path / "old/log/district").rglob("entries/*/*")).unlink()
-    assert "cannot be the earlier dossier" in say(*words, code=1)
+    assert "cannot be used with --since" in say(*words, code=1)
 
 
 def test_the_verdict_is_said_in_plain_words(tmp_path: Path) -> None:
     printed = say(*words_for(tmp_path, 0, 0)[:4])
-    assert "7 entries in the logs of 3 agencies" in printed and "No entry was changed" in printed
+    assert "No entry was changed" in printed and "records themselves were not checked" in printed
     assert "bodies" not in printed and "withheld" not in printed
+
+
+def test_a_success_has_at_most_five_lines_beside_its_table(tmp_path: Path) -> None:
+    """The notes about a repaired fork are counted, and ``--json`` has all of them."""
+    ledger_id, files = repaired()
+    words = ("verify", folder_with(files, tmp_path), "--ledger", ledger_id.hex())
+    lines, report = say(*words).splitlines(), ask(*words)
+    assert len(lines) - (1 + len(report["logs"])) <= 5 and len(report["warnings"]) > 1
+    assert lines[-1].startswith(f"note 1 of {len(report['warnings'])} ")
 
 
 def test_an_agency_that_is_alone_is_told_why_nothing_is_certified(tmp_path: Path) -> None:
     world = World(("sport",))
     printed = say("verify", folder_with(world.tree(), tmp_path), "--ledger", world.ledger_id.hex())
-    assert printed.splitlines()[1].startswith("No entry was changed") and "has no others" in printed
+    assert printed.splitlines()[1].startswith("No entry was changed") and "has only one agency" in printed
 
 
 def test_a_later_format_asks_for_an_upgrade(tmp_path: Path) -> None:
@@ -61,7 +70,7 @@ def test_a_later_format_asks_for_an_upgrade(tmp_path: Path) -> None:
     world.logs["sport"].append(b"\x97\x02 whatever a later program writes")
     printed = say("verify", folder_with(world.tree(), tmp_path), "--ledger", world.ledger_id.hex(), code=3)
     assert printed.startswith("INCOMPLETE") and printed.splitlines()[1].startswith("Upgrade this program")
-    assert re.search(r"^leaf.version .* nobody *$", printed, re.MULTILINE)
+    assert re.search(r"^leaf.version .* this program is too old *$", printed, re.MULTILINE)
 
 
 def test_progress_counts_all_logs_together(tmp_path: Path) -> None:
@@ -90,7 +99,7 @@ def test_a_failed_verification_has_a_report_too(tmp_path: Path) -> None:
     page = tmp_path / "report.html"
     say(*words_for(tmp_path, 1, 2), "--report", page, code=1)
     text = page.read_text("utf-8")
-    assert "has signed two different histories" in text and '<svg class="rosette"' not in text
+    assert "has rewritten its log" in text and '<svg class="rosette"' not in text
 
 
 def test_log_reads_a_dossier(tmp_path: Path) -> None:
@@ -134,7 +143,7 @@ def test_the_report_names_only_witnesses_that_have_cosigned(
     say("verify", copy, "--ledger", ledger_id.hex(), "--witnesses", policy, "--report", page, code=code)
     assert "ministry" not in page.read_text("utf-8")
     assert ("notary" in listed(page, "passed")) == ("witnesses" in listed(page, "passed")) == named
-    assert ("all agencies together" in listed(page, "not-run")) != named
+    assert ("all agencies have colluded" in listed(page, "not-run")) != named
 
 
 def test_a_damaged_copy_is_headed_by_the_file_and_not_by_a_repaired_fork(tmp_path: Path) -> None:
@@ -142,6 +151,7 @@ def test_a_damaged_copy_is_headed_by_the_file_and_not_by_a_repaired_fork(tmp_pat
     words = ("verify", folder_with(files | {path: b""}, tmp_path / "copy"), "--ledger", ledger_id.hex())
     printed = say(*words, "--report", page, code=1)
     assert path in printed.partition("FAILED")[2].splitlines()[1] and "log.forked" not in printed
+    assert re.search(r"(?m) this copy is damaged or forged *$", printed) and "bundle" not in printed
     assert "two different histories" not in printed + page.read_text("utf-8")
     value = json.loads(say(*words, "--json", code=1))
     assert "log.forked" in {problem["code"] for problem in value["problems"]}
@@ -170,4 +180,4 @@ def test_damage_elsewhere_hides_no_witness_that_cosigned_both_histories(tmp_path
     notes = [line for line in whole.splitlines() if line.startswith("note:") and "sport" in line]
     damaged = folder_with(files | {"log/centre/1/checkpoint": b""}, tmp_path / "damaged")
     text = say("verify", damaged, *ledger, "--level", "certified", code=1)
-    assert "may follow from that" in text and notes and all(note in text for note in notes)
+    assert "may be a result of this" in text and notes and all(note in text for note in notes)

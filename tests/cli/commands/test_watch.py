@@ -67,7 +67,7 @@ def test_a_lasting_monitor_says_each_thing_once(tmp_path: Path, monkeypatch: pyt
         words = ("watch", tmp_path / "watched", invitation, "--silent-days", 100_000)
         said = say(*words, "--every", 600, code=None)
     assert pauses == [600] * 4 and said.count("entries in the copy") == 2
-    assert said.count("doubt: ") == said.count("new: sport: new entries: 1") == 1
+    assert said.count("warning: ") == said.count("new: sport: new entries: 1") == 1
 
 
 @pytest.mark.slow

@@ -96,9 +96,9 @@ def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Pos
     with open_database(log, SCHEMAS) as taken, taken.transaction():
         taken.write("INSERT INTO misfiled (identity) VALUES (?)", (b"another node's",))
     before = held(agency)
-    with pytest.raises(Conflict, match="a node's data is there already: give an empty database"):
+    with pytest.raises(Conflict, match="already contains a node's data: give an empty database"):
         copy_stores(agency.config(), log, keys, lambda *_: None)
-    with pytest.raises(Conflict, match="is there already"):
+    with pytest.raises(Conflict, match="already uses this database"):
         copy_stores(agency.config(), "", "", lambda *_: None)
     assert held(agency) == before
     copy_stores(agency.config(), other, keys, lambda *_: None)
@@ -111,7 +111,7 @@ def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgre
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
         copy_stores(agency.config(), *stores, lambda *_: None)
     agency.log_path.with_suffix(".signed").unlink()
-    with pytest.raises(StoreError, match="not where the node last ran"):
+    with pytest.raises(StoreError, match="not the database that the node last used"):
         copy_stores(agency.config(), *stores, lambda *_: None)
 
 
