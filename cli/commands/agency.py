@@ -289,7 +289,7 @@ COMMANDS = [
 
 
 def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
-    """Print where the log has an entry, what a new address means for everybody, and what to type next."""
+    """Print the entry's index in the log, the consequences of a new address, and the next command."""
     output.show(
         {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
         f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
@@ -319,8 +319,10 @@ def _card_table(before: Card | None, following: Card) -> Table:
 
 
 def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield label and text of each key and address on the card ``following``, with the texts that the card
-    ``before`` had under the label. Then yield the keys whose grants the card ends."""
+    """Yield (label, value, values on the previous card) for each key and address on ``following``.
+
+    Then yield a row for each registrar whose grants the card cancels.
+    """
     old = [before] if before else []
     for what, values in _card_values(following).items():
         earlier = [value for card in old for value in _card_values(card)[what]]
@@ -330,7 +332,6 @@ def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str,
 
 
 def _card_values(card: Card) -> dict[str, list[str]]:
-    """Return the keys and addresses on a card, by their names in the table."""
     return {
         "witness key": [card.witness_key.hex()],
         "node key": [card.node_key.hex()],

@@ -46,11 +46,11 @@ from node.admin.keys import RootKey
 from node.admin.restore import (
     KEYS_LOST,
     RESTORED,
-    apply_renewal,
+    apply_new_keys,
     apply_restore,
     check_stopped,
     continue_log,
-    plan_renewal,
+    plan_new_keys,
     plan_restore,
     rebuild_directory,
 )
@@ -216,7 +216,7 @@ class _Restoring:
     yes: bool
 
     def from_backup(self, file: Path, keys: Path, root: RootKey | None) -> None:
-        """Unpack a backup. With the root key, also sign the era in which the log goes on."""
+        """Unpack a backup. With the root key, also sign the opening of the log's new era."""
         passphrase, plan = (
             node_passphrase(self.directory, self.passphrase_file),
             plan_restore(self.directory, now()),
@@ -242,7 +242,7 @@ class _Restoring:
     def with_new_keys(self, root: RootKey, *more_lines: str) -> None:
         """Give a node new keys and a new era."""
         config = load_config(self.directory)
-        plan = plan_renewal(config, root, now())
+        plan = plan_new_keys(config, root, now())
         if not self.ignores_copy:
             check_only_copy(config)
         question = (
@@ -251,7 +251,7 @@ class _Restoring:
         )
         check_wanted(question, yes=self.yes)
         passphrase = node_passphrase(self.directory, self.passphrase_file, is_new=True)
-        is_whole = apply_renewal(plan, passphrase, now())
+        is_whole = apply_new_keys(plan, passphrase, now())
         lines = [
             f"{config.agency} has new keys",
             _left_over_line(plan.lost_name),
@@ -315,7 +315,6 @@ def _check_backup(file: Path, keys: Path, directory: Path | None, passphrase_fil
 
 
 def _time_text(seconds: int) -> str:
-    """Return a time (seconds since 1970) as text in UTC."""
     return datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m-%d %H:%M")
 
 

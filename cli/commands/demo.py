@@ -65,10 +65,10 @@ POLL_S = 0.05
 SAMPLES = Path(__file__).parents[1] / "samples"
 AGENCIES = ("district", "sport", "centre")
 RESTORED = "sport"
-"""The agency whose node is restored and forks. It warns its families of that, so the sample pupil has no
-records there."""
+"""The agency whose node is restored and forks. Its families then see a warning about the restore, so the
+sample pupil has no records there."""
 WORKSPACES_OF_PUPIL = {"district": "district-clerk", "sport": "district-club-clerk", "centre": "centre-clerk"}
-"""Name of a list in ``pupil.toml`` to the workspace that records it."""
+"""The workspace that records each list in ``pupil.toml``, by the list's name."""
 NOTICE = b"What is recorded about your child, why, and how to say no.\n"
 AWARD = "contest_award"
 """The kind of record that the family decides about."""
@@ -90,7 +90,7 @@ class Country(NamedTuple):
     name: str
     folder: Path
     schools: Mapping[str, DemoSchool]
-    """Agency to its school."""
+    """The school of each agency."""
     club: DemoSchool
     """The sample pupil's club, which the district registers beside her school."""
     pupil: str
@@ -98,7 +98,7 @@ class Country(NamedTuple):
     contest: str
     """A contest that this pupil wins during the demonstration."""
     race: str
-    """A race whose result the restored node forgets."""
+    """A race whose result is missing from the backup that is restored."""
     spare_sample: str
     """A list that the visitor can import in the office."""
 
@@ -235,7 +235,6 @@ class DemoRun:
             self.start(agency, "node", "run", "--dir", str(self.directory / agency), *["--alone"] * alone)
 
         def takes_entries(agency: str) -> bool:
-            """Return whether the agency's node has begun its log and accepts entries."""
             status = self.status(agency)
             return bool(status["size"] and status["is_sequencing"])
 
@@ -311,7 +310,7 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
     create_file(target / "root-passphrase", f"demo-root-{secrets.token_hex(4)}\n".encode())
     os.environ[PASSPHRASE_FILE_VARIABLE] = str(target / "passphrase")
     os.environ[f"{ROOT_PASSPHRASE_VARIABLE}_FILE"] = str(target / "root-passphrase")
-    # The passphrase lies beside the root keys, so slow hashing would protect nothing.
+    # The passphrase is stored beside the root keys, so slow hashing would protect nothing.
     keyfile.OFFLINE = keyfile.COST_MIN
     is_attended = output.is_attended()
     sys.stdin = io.StringIO()  # no command waits for an answer
@@ -326,7 +325,6 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
 
 
 def _demonstrate(run: DemoRun, *, keep_running: bool, is_attended: bool) -> None:
-    """Run the whole demonstration (found, import, fork and repair, erase, verify), and print the result."""
     ledger_id = _found_ledger(run)
     for agency, url in run.urls.items():
         run.tell(f"the node of {agency} runs at {url} (process {run.processes[agency].pid})")
@@ -364,8 +362,7 @@ def _demonstrate(run: DemoRun, *, keep_running: bool, is_attended: bool) -> None
 
 
 def _free_urls() -> list[str]:
-    """Return an address with a free port for each agency. All ports stay open until the end, so they
-    differ."""
+    """Return a URL with a free port for each agency. The ports are bound at the same time, so they differ."""
     with contextlib.ExitStack() as stack:
         listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in AGENCIES]
         return [f"http://127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
@@ -376,7 +373,6 @@ def _found_ledger(run: DemoRun) -> str:
     id."""
 
     def settings(agency: str) -> str:
-        """Return the options that make an agency."""
         title = shlex.quote(run.country.schools[agency].agency_title)
         return f"--agency {agency} --agency-title {title} --url {run.urls[agency]} --dir {agency}"
 
@@ -457,8 +453,8 @@ def _open_portfolio(run: DemoRun) -> dict[str, str]:
 def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str, int]:
     """Wait until each node has copied all logs, and a quorum has cosigned them in full. Return their sizes.
 
-    ``at_least`` has the new sizes of logs with new entries, because a node's status can be a second older
-    than the receipt.
+    ``at_least`` gives the minimum size of each log that has just grown, because a node's status can lag a
+    second behind a receipt.
     """
     sizes = dict[str, int]()
 
@@ -477,7 +473,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
 
 
 def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
-    """Give a log two histories by running the node from an old backup, then repair the log. Return figures.
+    """Fork a log by running its node from an old backup, then repair it. Return the figures for the summary.
 
     A second clerk signs in the second history. A key that signs in both histories could not record anything
     until the key's workspace is repaired.
@@ -615,7 +611,6 @@ def _open_office(run: DemoRun) -> str:
 
 
 def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
-    """Print the result of the demonstration, and commands to try next."""
     fork = value["fork"]
     pledger = (
         "pledger" if shutil.which("pledger") else shlex.quote(sys.argv[0])

@@ -64,7 +64,7 @@ class _CombinedSource:
         return None
 
     def is_own_node(self, agency: str) -> bool:
-        """Return whether an agency's log comes from a node that says it is the agency's own."""
+        """Return whether the source of an agency's log claims to be that agency's own node."""
         source = self._by_agency.get(agency)
         with contextlib.suppress(LedgerError):  # a plain web server has no status
             return isinstance(source, HttpSource) and ask_agency(source.client) == agency
@@ -208,10 +208,10 @@ def _check_same_rosters(rosters: Sequence[Roster], others: Sequence[Roster]) -> 
 def _choose_sources(
     sources: Sequence[Source], rosters: Sequence[Roster], agencies: Sequence[str]
 ) -> dict[str, Source]:
-    """Return for each agency the source that has most of its log.
+    """Return, for each agency, the source with the most complete copy of its log.
 
     A later era counts more than a longer log; after that, the source with more branches and evidence wins.
-    Raises `Rewritten` if two sources have histories of any era that the chosen source does not both have.
+    Raises `Rewritten` if another source has a history, in any era, that the chosen source lacks.
     """
     chosen: dict[str, Source] = {}
     for agency in agencies:
@@ -234,7 +234,10 @@ def _rank(newest: PublishedBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
 
 
 def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin, *, may_lag: bool) -> None:
-    """Raise `Rewritten` if ``chosen`` lacks a checkpoint, unless it ``may_lag`` and none contradicts that."""
+    """Raise `Rewritten` if another source has a checkpoint that ``chosen`` lacks.
+
+    With ``may_lag``, such a checkpoint is accepted unless it contradicts another checkpoint.
+    """
     branches = [branch for source in sources for branch in read_branches(source, origin)]
     exported = read_branches(chosen, origin)
     for branch in branches:
@@ -254,7 +257,6 @@ def _disagreement(problem: object) -> Rewritten:
 
 
 def _count_fork_files(source: Source, origin: Origin) -> int:
-    """Return how many further branches and pieces of fork evidence a source has for a log."""
     pieces = takewhile(
         lambda number: read_file(
             source, LogPath(origin.agency, origin.era, "", piece_file("evidence", number))

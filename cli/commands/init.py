@@ -13,8 +13,8 @@ from cli.terminal import output
 from cli.terminal.agency_prompts import node_passphrase
 from cli.terminal.new_agency import (
     AgencyOptions,
-    ask_about,
     ask_name,
+    ask_school_details,
     check_same_agency,
     chosen_passphrases,
     key_lines,
@@ -50,8 +50,6 @@ COUNTRY_OF_LANGUAGE = {"en": "england", "ru": "russia"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _SchoolOptions:
-    """The command-line options that describe the first school."""
-
     home: Path
     code: str | None
     title: str | None
@@ -175,7 +173,7 @@ def _resume(options: AgencyOptions, school: _SchoolOptions | None) -> FirstClerk
 def _plan_clerk(school: _SchoolOptions, record_schema: RecordSchema) -> FirstClerk:
     """Ask for the school, and return the founder's rights there; raise `Usage` for an invalid answer."""
     code, title = ask_name(say("Name of the school"), school.code, school.title, say("School 1"))
-    about = changed_about(None, *ask_about(title, school.town, school.telephone))
+    about = changed_about(None, *ask_school_details(title, school.town, school.telephone))
     today = now().date()
     if school.until is not None and school.until < today:
         raise Usage("--until {day} is in the past", school.until)

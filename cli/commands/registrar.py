@@ -385,7 +385,7 @@ def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> 
 
 
 def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], line: str) -> None:
-    """Show where the log has a grant or revocation; else raise the error that stopped it."""
+    """Print the log index of a grant or revocation; raise the error if it was not accepted."""
     from cli.terminal.agency_prompts import warn_of_ending_rights
 
     output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
@@ -486,7 +486,7 @@ def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[str | None, s
 def _unlock_with_scopes(
     agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
 ) -> tuple[SigningKey, Mapping[bytes, Scope]]:
-    """Return the registrar's key, and the content of the agency's grants by hash. Say why any is missing."""
+    """Return the registrar's key, and the scopes of all grants by hash. Warn if some are unreadable."""
     from cli.terminal.agency_prompts import node_passphrase
     from node.admin.renewal import read_scopes
 
@@ -500,15 +500,14 @@ def _unlock_with_scopes(
 
 
 def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
-    """Ask the node for school and role of the rights at the own school.
+    """Return a function that looks up a grant's school and role among the user's colleagues.
 
-    The answer names a grant only by key and last day, so grants that share both show all their roles.
+    The node identifies a grant only by key and last day, so grants that share both show all their roles.
     """
     with open_session(home, passphrase_file, exchanges=False) as session:
         rights = session.colleagues()
 
     def role_of(grant: Grant) -> tuple[str | None, str | None]:
-        """Return the schools and the roles of the rights that fit a grant."""
         fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
         units = ", ".join(sorted({right.unit for right in fitting}))
         roles = ", ".join(sorted({right.role for right in fitting}))
@@ -533,14 +532,13 @@ def _grant_rows(authority: Authority, key: bytes, role_of: RoleOf) -> list[list[
 
 
 def _revoked_row(authority: Authority, key: bytes) -> list[object]:
-    """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
-    place in the log."""
+    """Return the table row for a staff key that was revoked but never granted."""
     place = authority.revoked[key]
     return [key.hex(), None, None, None, None, None, f"{place.era}:{place.index}"]
 
 
 RECORDED_FROM = 0.75
-"""Share of the earlier number of records from which a school counts as done. It is below 1 because the
+"""Fraction of the earlier period's records at which a school counts as done. It is below 1 because the
 numbers are rounded."""
 COLUMNS = ("school", "state", "records", "records_before")
 

@@ -59,7 +59,7 @@ from node.admin.diagnosis import (
     KEY_STOLEN,
     RESTORED,
     EraOutcome,
-    completed,
+    complete_decision,
     fetch_own_log,
     find_reason,
     wait_for_era,
@@ -87,7 +87,7 @@ from pledger.errors import Usage
 from pledger.i18n import say, translated
 
 ENTRIES_SHOWN = 50
-"""Most entry ids in the table. ``--json`` shows all of them."""
+"""Maximum number of entry ids in the table. ``--json`` shows all of them."""
 _REASON = {
     "fork": "the log has two histories",
     "key_lost": "the log key is lost",
@@ -97,9 +97,10 @@ _REASON = {
     "invalid_tail": "the log ends with an invalid entry",
     "root_changed": "the agency has a new root key",
 }
-"""Reason for a new era to the sentence that explains it."""
+"""The explanation of each reason for a new era."""
 PLANS_MAX = 3
-"""Plans in a row. A running node may record after the first plan, but not while an opening waits."""
+"""Maximum number of attempts. A running node may append entries after the first plan, which outdates it, but
+not while an opening is waiting."""
 
 
 def decision_options(function: Any) -> Any:
@@ -167,7 +168,7 @@ def repair_command(
     decision = EraDecision(reason_code=reason, rotate=[*rotate, *stolen], revoke=revoke)
     secrets = _SecretFiles(root_key=root_key_file, passphrase=passphrase_file, root=root_passphrase_file)
     fetch_own_log(config, reason, node_passphrase(directory, passphrase_file))
-    _repair(config, completed(config, decision, now()), secrets, ignores_copy=ignores_copy, yes=yes)
+    _repair(config, complete_decision(config, decision, now()), secrets, ignores_copy=ignores_copy, yes=yes)
 
 
 @command(
@@ -337,7 +338,7 @@ def _repair(
 
 
 def _show_outcome(config: Config, entry: Entry, outcome: EraOutcome, shown: Sequence[Part]) -> None:
-    """Say what became of an installed opening, and what comes next. Exit code 3: it is not applied."""
+    """Print whether the node has applied the repair, and the next steps. Exit with code 3 if it failed to."""
     value, commands = _opening_value(entry), NodeCommands(config.directory)
     lines = {
         "open": say("The log is repaired. The node now writes to {origin}.", value["origin"]),
@@ -399,7 +400,7 @@ def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
 
 
 def _plan_tables(next_era: repair.PlannedEra) -> Iterator[Part]:
-    """Yield the details of a planned repair: where the branches part, and the moved and rejected entries."""
+    """Yield the tables of a repair plan: where the branches diverge, and the moved and rejected entries."""
     value = next_era.value
     branches = [[branch["era"], *branch_row(branch)] for branch in value["branches"]]
     if len(branches) > 1:
@@ -453,12 +454,10 @@ def _describe_rejected(entries: Sequence[Mapping[str, str]]) -> Iterator[str]:
 
 
 def _count_text(number: int) -> str:
-    """Return "1 entry" or "N entries"."""
     return f"{number} {'entry' if number == 1 else 'entries'}"
 
 
 def _next_steps(directory: Path, target: Path | None, next_era: repair.PlannedEra) -> list[str]:
-    """Return the lines that say which command to type after ``repair plan``."""
     if target is None:
         return [
             "Nothing was changed. To continue, run one of these:",

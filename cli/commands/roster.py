@@ -1,7 +1,7 @@
-"""``pledger roster``: drafts, signs and installs rosters by files, where ``init`` and ``admit`` do not do.
+"""``pledger roster``: drafts, signs and installs rosters through files, where ``init`` and ``admit`` cannot.
 
-That is: for a root key on a machine without a network, for a ledger that several agencies found together, and
-for all changes but new agencies. ``ledger.governance.roster`` says how many agencies have to sign.
+It is needed for a root key on an offline machine, for a ledger that several agencies found together, and for
+every change except admitting agencies. ``ledger.governance.roster`` says how many agencies have to sign.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ from ledger.governance.roster import (
 from ledger.origin import Origin, is_era
 from ledger.schema.record_types import Kind
 from ledger.tlog.note import NOTE_BYTES_MAX
-from node.admin.admission import cast_votes, look_at_votes
+from node.admin.admission import cast_votes, collect_votes
 from node.admin.agency import read_public_files
 from node.admin.keys import make_recovery_key, read_recovery_key
 from node.admin.local_address import command_url
@@ -286,7 +286,7 @@ def post(roster_file: Path, signatures: Sequence[Path], directory: Path) -> None
     """Submit votes for the next roster to your agency's node, which collects the remaining votes."""
     config = load_config(directory)
     notes = [read_file(path, bytes_max=NOTE_BYTES_MAX) for path in signatures]
-    show_ballot(cast_votes(config, look_at_votes(config, read_roster(roster_file)).ballot, notes))
+    show_ballot(cast_votes(config, collect_votes(config, read_roster(roster_file)).ballot, notes))
 
 
 @command(
@@ -388,7 +388,6 @@ COMMANDS = [
 
 
 def _describe_votes(before: Sequence[Roster], roster: Roster) -> str:
-    """Return a line that says how many signatures a drafted roster needs, and from whom."""
     votes = _votes_value(before, roster)
     return f"needs {votes['signatures_needed']} signatures from: {', '.join(votes['may_sign'])}"
 
@@ -400,7 +399,6 @@ def _votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
 
 
 def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
-    """Return the lines with the next steps after ``roster finish``."""
     ledger_id = f"  ledger id {plan.ledger_id.hex()}"
     if plan.is_new:
         return [
@@ -415,7 +413,8 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
 
 
 def _describe_keys(roster: Roster) -> list[Part]:
-    """Return the keys and the ends of logs, which every signer should compare, and the last day."""
+    """Return what every signer should compare: the keys, the final root hashes of logs, and the last write
+    day."""
     rows = [[name, roster.titles[name], key.hex()] for name, key in roster.agencies.items()]
     recovery = [] if roster.recovery_key is None else [f"recovery key {roster.recovery_key.hex()}"]
     ends = [
@@ -470,7 +469,6 @@ def _roster_value(previous: Roster | None, roster: Roster) -> dict[str, Any]:
 
 
 def _parse_eras(given: Sequence[str], roster: Roster) -> dict[str, int]:
-    """Return agency to era, from the options ``--last-era``; raise `Usage` for an invalid option."""
     eras: dict[str, int] = {}
     for option in given:
         name, _, era = option.partition("=")
@@ -481,7 +479,6 @@ def _parse_eras(given: Sequence[str], roster: Roster) -> dict[str, int]:
 
 
 def _parse_peers(peers: Sequence[str], roster: Roster) -> dict[str, list[str]]:
-    """Return agency to addresses, from the options ``--peer``; raise `Usage` for an invalid option."""
     addresses: dict[str, list[str]] = {}
     for peer in peers:
         name, _, url = peer.partition("=")

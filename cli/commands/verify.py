@@ -19,7 +19,7 @@ from cli.terminal.answer import Table
 from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
 from cli.terminal.findings_text import LEDGER_VERIFIED, cause_of, consequences_text, meaning_of
 from cli.terminal.fork_verdict import verify_evidence
-from cli.terminal.ledger_verdict import AuditOutcome, Demands, added_lines, verify_ledger
+from cli.terminal.ledger_verdict import AuditOutcome, Requirements, added_lines, verify_ledger
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
@@ -42,9 +42,9 @@ from pledger.i18n import headings, say, say_word, translated, translated_under
 from pledger.protocol.invitation import is_invitation
 
 PROBLEMS_SHOWN = 12
-"""Most problems in the text for people. ``--json`` shows all of them."""
+"""Maximum number of problems that are printed. ``--json`` shows all of them."""
 BEGINNING_BYTES = 1024
-"""Enough to tell which sort of file a file is."""
+"""Bytes to read in order to detect a file's type."""
 PROOF_BYTES_MAX = 2 * 1024 * 1024
 NO_COSIGNERS = Sentence("cosignatures by other agencies, because this ledger has only one agency")
 WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger with the ledger id")
@@ -150,21 +150,22 @@ def verify(
     notes = await_own_entries(home) if target is None and trust.own_folder == home else []
     if page is not None and page.suffix.lower() not in (".html", ".htm"):
         raise Usage("{path}: the report's file name must end in .html", page)
-    demands = Demands(level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None)
-    outcome = verify_ledger(place, trust.ledger_id, demands, dask)
+    requirements = Requirements(
+        level=level, since=since, witnesses=read_witnesses(witnesses) if witnesses else None
+    )
+    outcome = verify_ledger(place, trust.ledger_id, requirements, dask)
     if page is not None:
         _write_page(page, place, outcome, since, trust)
     _show_verdict(place, outcome.audit.report, trust, outcome, notes)
 
 
 def _write_page(path: Path, place: str, outcome: AuditOutcome, since: str | None, trust: TrustAnchor) -> None:
-    """Write the report on the ledger at ``place`` as a page of HTML."""
-    from cli.terminal.audit_page import draw_report  # loads Jinja, which a plain verification does not need
+    from cli.terminal.audit_page import render_report  # loads Jinja, which a plain verification does not need
 
     report = trust.applied_to(outcome.audit.report)
     limits = list(trust.limits(report.founders))
     replace_file(
-        path, draw_report(place, report, outcome, since=since, limits=limits, now=now()), mode=PUBLIC_MODE
+        path, render_report(place, report, outcome, since=since, limits=limits, now=now()), mode=PUBLIC_MODE
     )
     output.remark(say("the report is in {path}", path))
 
@@ -194,7 +195,6 @@ def _verify_single(
 
 
 def _show_file(target: str, what: str, *notes: str) -> None:
-    """Print that a file is valid, with the description ``what`` and the notes."""
     verdict = say_word("verdict", "verified").upper()
     value = {"verdict": "verified", "file": target, "what": translated(what), "notes": notes}
     output.show(value, f"{verdict}: {target}", translated(what), *notes)
@@ -328,7 +328,7 @@ def _value_of(
 def _record_table(shown: Mapping[str, Any]) -> Table:
     """Return a table with the record in a proof.
 
-    Each value is in a cell, so no author can write a value that looks like a line of the report.
+    Values go in table cells, so that an author cannot forge a line of the report inside a value.
     """
     rows = [("kind", shown["kind"]), ("period", shown["period"]), *shown["fields"].items()]
     return Table(columns=headings(["record shown", "value"]), rows=rows)

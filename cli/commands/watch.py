@@ -31,7 +31,7 @@ LABELS = {
     "doubt": Sentence("warning: {text}"),
     "news": Sentence("new: {text}"),
 }
-"""The line for each weight of an observation, the gravest first."""
+"""The format of a line for each severity of observation, the most serious first."""
 
 
 @command("watch", "pledger watch watched", "pledger watch watched INVITATION")
@@ -85,9 +85,9 @@ def watch(
     output.show(value, *_lines(found, found.observations))
     while pause_s is not None:
         time.sleep(pause_s)
-        told, found = {seen for seen in found.observations if seen.weight != "news"}, run()
-        if untold := [seen for seen in found.observations if seen not in told]:
-            output.show({}, *_lines(found, untold))
+        reported, found = {seen for seen in found.observations if seen.weight != "news"}, run()
+        if unreported := [seen for seen in found.observations if seen not in reported]:
+            output.show({}, *_lines(found, unreported))
     weights = {seen.weight for seen in found.observations}
     output.finish(
         output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
@@ -110,11 +110,15 @@ def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network]
 
 @contextmanager
 def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
-    """Yield a node's files. The user has chosen the invitation's address, and agencies all the others."""
+    """Yield a source for a node's files.
+
+    The invitation's address is the user's choice. All other addresses come from agencies, so they may not
+    lead into a private network unless the user allows it.
+    """
     closed: list[str] = []
 
     def is_open(address: str) -> bool:
-        """Return whether the monitor may connect to an IP address, and remember the others."""
+        """Return whether the monitor may connect to an IP address, and remember it if not."""
         if url == invitation.url or is_allowed(address, invitation.url, networks):
             return True
         closed.append(address)

@@ -63,7 +63,7 @@ def ask_root_key_file() -> Path | None:
 
 
 def write_entry_file(target: Path, entry: Entry) -> None:
-    """Write an entry that the root key signed, for its way to the node. The file holds no secret."""
+    """Write an entry that the root key signed to a file, to be carried to the node. It contains no secret."""
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
 
 
@@ -77,7 +77,7 @@ def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bo
 
 
 def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str | None:
-    """Return what `node_passphrase` finds without asking anybody; None if there is nothing."""
+    """Return the node's passphrase from a file or the environment, without prompting, or else None."""
     stored = None if passphrase_file else read_stored_passphrase(directory)
     return stored or read_passphrase(os.environ, passphrase_file)
 
@@ -93,12 +93,11 @@ def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | 
 
 
 def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
-    """Ask the user to confirm the registrar keys on the draft of an agency's card of keys and addresses.
+    """Ask the user to confirm the registrar keys on a drafted card, except the keys in ``named``.
 
-    Keys in ``named`` are known already. For all other keys the user is asked. Raises `click.Abort` if the
-    answer is no, and `Usage` if there is no terminal to ask. The draft comes from a file, in which somebody
-    could have added an accomplice's key. False keys of the node would be noticed, because the node must have
-    their secrets.
+    Raises `click.Abort` if the answer is no, and `Usage` if there is no terminal. The draft comes from a
+    file, to which somebody could have added an accomplice's key. Forged node keys need no such check: they
+    would be noticed, because the node must have their secrets.
     """
     unknown = [key.hex() for key in drafted.registrar_keys if key not in named]
     if unknown and not output.is_attended():

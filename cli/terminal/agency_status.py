@@ -14,7 +14,7 @@ from cli.terminal.options import dir_words, now
 from cli.terminal.roster_text import ballot_lines, voters_text
 from cli.terminal.status_section import NodeStatus, Section, joined_sections, node_section, parse_status
 from ledger.errors import LedgerError
-from node.admin.admission import look_at_next_version
+from node.admin.admission import fetch_next_version
 from node.admin.doctor import Examination, examine_directory
 from node.directory.config import Config, load_config
 from node.directory.stored_passphrase import read_stored_passphrase
@@ -26,9 +26,10 @@ from pledger.workspace.store.folder import kept_request
 def agency_status(
     directory: Path, passphrase_file: Path | None, *, has_workspace: bool
 ) -> tuple[Section, NodeStatus | None]:
-    """Return how an agency stands, and its node's status if the node answers.
+    """Return the agency's section of the status output, and its node's status if the node answers.
 
-    Beside a workspace, a passphrase in the option or the environment is that of the staff key.
+    If the user also has a workspace, a passphrase in the option or the environment is for the staff key, so
+    only the node's stored passphrase is used.
     """
     here = dir_words(directory)  # before the change of user, which also changes the usual folder
     with system.as_owner(directory):
@@ -54,7 +55,7 @@ def agency_status(
 
 
 def _votes_section(config: Config, here: str) -> Section:
-    """Say which votes are open: on the agency's own request to join, or on the next roster."""
+    """Describe the open votes: on the agency's own request to join, or on the next roster."""
     try:
         if request := kept_request(config.directory):
             line = say(
@@ -64,7 +65,7 @@ def _votes_section(config: Config, here: str) -> Section:
                 f"pledger join{here}",
             )
             return Section(value={"check_code": request.check_code}, lines=[line])
-        votes = look_at_next_version(config)
+        votes = fetch_next_version(config)
     except (LedgerError, OSError) as error:
         lines = [say("Votes are not shown: {problem}", output.text_of(error))]
         return Section(value={"votes": None}, lines=lines)
@@ -91,7 +92,6 @@ def _votes_section(config: Config, here: str) -> Section:
 
 
 def _doctor_section(examined: Examination, directory: Path, *, has_passphrase: bool) -> Section:
-    """Repeat the doctor's findings and warnings."""
     findings = [finding_value(finding, directory, examined) for finding in examined.findings]
     warnings = [translated(text) for text in (*examined.reminders, *examined.warnings)]
     lines = finding_lines(findings) or [say("pledger node doctor finds no problems.")]

@@ -1,4 +1,4 @@
-"""Draws the report that an auditor files: a self-contained, printable page without scripts."""
+"""Renders the auditor's report: a self-contained, printable HTML page without scripts."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ from pledger.i18n import current, say, say_word, translated, translated_under
 from pledger.look.style import templates
 
 BARS_MAX = 36
-"""Most bars in the picture of a log, beside the last bar of each era."""
+"""Maximum number of bars in a log's growth chart, not counting the last bar of each era."""
 WIDTH, HEIGHT = 144, 36
 """Size of that picture, in its own units."""
 ROWS_MAX = 200
-"""Most problems, notes, and rights of one agency on the page."""
+"""Maximum number of problems, of notes, and of one agency's grants that the page lists."""
 _LAST_DAY = day_number(datetime.date.max)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bar:
-    """The size of a log at the end of a day with entries, in the picture's units."""
+    """A bar of the growth chart: the log's size at the end of a day, in SVG units."""
 
     left: float
     width: float
@@ -68,7 +68,7 @@ class AgencyPart:
     rights: Sequence[Right]
 
 
-def draw_report(
+def render_report(
     place: str,
     report: Report,
     outcome: AuditOutcome,
@@ -133,7 +133,7 @@ def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
 
 
 def _days(branch: LogVerifier, size: int) -> Iterator[tuple[int, int]]:
-    """Yield each day with entries among the first ``size``, and the size at its end."""
+    """Yield (day, log size at the end of that day) for the first ``size`` entries of a branch."""
     for day, count in branch.size_by_day.items():
         yield day, min(count, size)
         if count >= size:
@@ -141,7 +141,7 @@ def _days(branch: LogVerifier, size: int) -> Iterator[tuple[int, int]]:
 
 
 def _bars(growth: Sequence[tuple[int, int]]) -> Iterator[Bar]:
-    """Yield bars for pairs of era and size: evenly chosen ones, and the last of each era."""
+    """Yield chart bars for an evenly spaced sample of (era, size) points, and for each era's last point."""
     step = len(growth) // BARS_MAX + 1
     ends = set(dict(growth).items())
     chosen = [point for number, point in enumerate(growth, 1) if number % step == 0 or point in ends]

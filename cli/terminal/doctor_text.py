@@ -1,4 +1,4 @@
-"""Puts the doctor's findings into words: what is wrong, and the command that mends it."""
+"""Words the findings of ``pledger node doctor``: what is wrong, and the command that fixes it."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ DOCTOR = {
         "{detail}"
     ),
 }
-"""State of a node to the sentence that explains the problem."""
+"""The description of the problem for each state of a node."""
 
 _REPAIR = Sentence("pledger repair --dir {dir}")
 DOCTOR_DO = {
@@ -192,7 +192,7 @@ DOCTOR_DO = {
         "{command}"
     ),
 }
-"""The one remedy for each state, and the remedies that a finding can name instead."""
+"""The advice for each state, and alternative advice that a finding can select with ``remedy``."""
 
 
 def finding_value(finding: HealthFinding, directory: Path, examined: Examination) -> dict[str, Any]:

@@ -1,7 +1,7 @@
-"""The part of ``pledger verify`` for the files of operators: rosters, signed cards, keys, drafts and backups.
+"""The part of ``pledger verify`` for operators' files: rosters, signed cards, keys, drafts and backups.
 
-A file that public keys cannot judge gets no verdict. The error names the type of the file, and the way to
-check it.
+A file that cannot be verified with public keys gets no verdict. Instead an error says what type of file it
+is, and how to check it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from pledger.protocol.entries import parse_entry_file
 Judge = Callable[[Sequence[Roster]], str]
 """Checks a file against the ledger's rosters, and says what the file is; raises `LedgerError` otherwise."""
 
-_ELSEWHERE = (
+_UNVERIFIABLE = (
     (
         rb"pledger\x20backup \d",
         Sentence(
@@ -58,18 +58,18 @@ _ELSEWHERE = (
         ),
     ),
 )
-"""How a file begins, and what checks such a file."""
+"""Patterns for the first bytes of files that cannot be verified here, each with the error to show."""
 
 
 def check_is_public(path: str, beginning: bytes) -> None:
     """Raise `Usage` if a file's first bytes show that no public key can verify the file."""
-    for pattern, text in _ELSEWHERE:
+    for pattern, text in _UNVERIFIABLE:
         if re.match(pattern, beginning):
             raise Usage(text, path)
 
 
 def is_key_file(data: bytes) -> bool:
-    """Return whether a file is meant as a key file."""
+    """Return whether the data looks like a key file, even a damaged one."""
     return data.startswith(b"{") and b'"argon2id"' in data
 
 

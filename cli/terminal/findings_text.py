@@ -36,7 +36,7 @@ _ANSWERS: Mapping[Check, Sentence] = {
 
 
 def meaning_of(findings: Findings) -> Iterator[str]:
-    """Yield the sentences below the headline: each proven fork, then the first other cause."""
+    """Yield the sentences that explain a verdict: each proven fork, then the first other problem."""
     for fork in findings.forks:
         if fork.code == "log.rewritten":
             yield say(
@@ -76,7 +76,7 @@ def _problem_text(problem: LogProblem) -> str:
 
 
 def consequences_text(findings: Findings) -> str:
-    """Return the line that stands for the problems that are folded away."""
+    """Return the line that counts the secondary problems, which are not listed one by one."""
     return say(
         "{count} more problem may be a result of this",
         len(findings.consequences),

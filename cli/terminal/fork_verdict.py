@@ -37,7 +37,7 @@ def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
 
 
 def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
-    """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
+    """Return the log keys and root keys that could have signed a fork of ``origin``.
 
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
@@ -78,7 +78,6 @@ def branch_row(branch: Mapping[str, Any]) -> list[object]:
 
 
 def fork_value(fork: Fork) -> dict[str, Any]:
-    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused
-    key."""
+    """Return a proven fork for ``--json``: its log, its kind, its index, and the key that signed it."""
     accused = accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

@@ -61,7 +61,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
     elif invitation is None:
         raise Usage("give the invitation, which an agency of the ledger prints with pledger invite")
     else:
-        ledger = joining.look_at_ledger(invitation)
+        ledger = joining.fetch_ledger(invitation)
         plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
         made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
         output.remark(*key_lines(directory, [str(plan.root_key_file)]))
@@ -83,7 +83,7 @@ def join_as_recovery_holder(
     invitation: Invitation, options: AgencyOptions, passphrase_file: Path | None
 ) -> None:
     """Create a recovery key if the file does not exist yet, and offer the key to the ledger."""
-    ledger = joining.look_at_ledger(invitation)
+    ledger = joining.fetch_ledger(invitation)
     path = (options.keys_to or Path()) / f"{ledger.rosters[0].ledger}-{RECOVERY}.key"
     take = partial(
         take_passphrase,
@@ -112,7 +112,7 @@ def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
     first = parse_invitation(unfinished.invitation)
     if typed is not None and typed.ledger_id != first.ledger_id:
         raise Usage("{directory} has asked to join another ledger: choose another --dir", options.directory)
-    return joining.look_again(first, typed or first)
+    return joining.refetch_ledger(first, typed or first)
 
 
 def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], RootKey]) -> InvitedLedger:
@@ -123,7 +123,7 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
         while not joining.is_admitted(config, ledger):
             time.sleep(LOOK_S)
             with suppress(Unreachable, ProblemAnswer):
-                ledger = joining.look_at_ledger(ledger.invitation, ledger)
+                ledger = joining.fetch_ledger(ledger.invitation, ledger)
                 before, code = code, joining.ask_to_join(config, ledger, unlock, now().date())
                 if before not in (None, code):
                     output.remark(*_request_lines(code, ledger.rosters[-1]))

@@ -21,7 +21,7 @@ from pledger.i18n import say, translated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Demands:
+class Requirements:
     """The requirements on a ledger beyond validity: a level, an earlier copy, outside witnesses."""
 
     level: Level
@@ -39,38 +39,42 @@ class AuditOutcome:
     """What is new since the earlier dossier; None without one, or if the ledger does not continue it."""
 
 
-def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | None) -> AuditOutcome:
-    """Verify the ledger at ``place``; raise `VerificationError` if the earlier dossier itself is false.
+def verify_ledger(place: str, ledger_id: bytes, requirements: Requirements, dask: str | None) -> AuditOutcome:
+    """Verify the ledger at ``place``; raise `VerificationError` if the ``--since`` dossier is unusable.
 
-    All cores of this machine work on the signatures, or the Dask cluster at the address ``dask``.
+    Signatures are checked on all cores of this machine, or on the Dask cluster at the address ``dask``.
     """
     judging = judging_ahead() if dask is None else judging_on(dask)
     with judging as judge_ahead, output.progress() as step, ExitStack() as stack:  # forks before threads
         old = None
-        if demands.since is not None:
+        if requirements.since is not None:
             old = stack.enter_context(
                 audit_place(
-                    demands.since,
+                    requirements.since,
                     ledger_id,
                     "leaf",
-                    progress=_bar(step, demands.since),
+                    progress=_bar(step, requirements.since),
                     judge_ahead=judge_ahead,
                 )
             )
-            _check_usable(demands.since, old)
+            _check_usable(requirements.since, old)
         new = stack.enter_context(
             audit_place(
                 place,
                 ledger_id,
-                demands.level,
+                requirements.level,
                 progress=_bar(step, place),
                 judge_ahead=judge_ahead,
                 compared=None if old is None else states_of(old),
             )
         )
-        if demands.witnesses is not None and new.rosters:
-            new = replace(new, report=witnessed(new, demands.witnesses))
-        return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new, demands.witnesses)
+        if requirements.witnesses is not None and new.rosters:
+            new = replace(new, report=witnessed(new, requirements.witnesses))
+        return (
+            AuditOutcome(new)
+            if old is None or not new.rosters
+            else _compared(old, new, requirements.witnesses)
+        )
 
 
 def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:
@@ -84,7 +88,7 @@ def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:
 
 
 def _check_usable(place: str, old: Audit) -> None:
-    """Raise `VerificationError` if a dossier is damaged or cut: a comparison would prove too little."""
+    """Raise `VerificationError` if a dossier is damaged or truncated: a comparison would prove too little."""
     logs = [log for agency in old.agencies for log in agency.logs if log.checkpoint is not None]
     is_damaged = old.report.verdict == "failed" and any(
         problem.fault == "bundle" for problem in old.report.problems
@@ -107,5 +111,5 @@ def _compared(old: Audit, new: Audit, policy: Policy | None) -> AuditOutcome:
 
 
 def _bar(step: Progress, label: str) -> Progress:
-    """Return a function that shows all logs in one bar, so that the time left is that of the whole run."""
+    """Return a callback that shows all logs in one progress bar, so its estimate covers the whole run."""
     return lambda origin, done, total: step(label, done, total)

@@ -48,7 +48,7 @@ def ask_name(question: str, code: str | None, title: str | None, default: str) -
     return code, title or code
 
 
-def ask_about(
+def ask_school_details(
     title: str | None, town: str | None, telephone: str | None
 ) -> tuple[str | None, str | None, str | None]:
     """Return the name, town and telephone of a school. In a terminal, ask for each value that is None."""
@@ -62,7 +62,7 @@ def ask_about(
 
 
 def _ask_telephone() -> str | None:
-    """Return the number that a person types; None for no answer. A wrong answer is asked again."""
+    """Ask for a telephone number until it is valid; return None for an empty answer."""
     while telephone := output.ask_line(say("The school's telephone number for families (Enter to skip)")):
         try:
             check_telephone(telephone)
@@ -117,10 +117,11 @@ def parse_networks(typed: Iterable[str]) -> list[Network]:
 def ask_networks(
     own_url: str, urls: Iterable[str], known: Sequence[Network], *, may_decline: bool = False
 ) -> list[Network]:
-    """Return ``known`` and the private networks that the operator opens, so that a node reaches ``urls``.
+    """Ask the operator to allow each private network in ``urls``; return these networks and ``known``.
 
-    Raises `Usage` if an address stays closed. With ``may_decline`` a person can say no and go on: otherwise
-    any agency could make a newcomer choose between opening its internal network and staying out.
+    Raises `Usage` if a network is not allowed. With ``may_decline`` the operator can refuse and continue:
+    otherwise any agency could force a newcomer to choose between opening its internal network and not
+    joining.
     """
     networks = list(known)
     for url in urls:

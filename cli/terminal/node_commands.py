@@ -1,4 +1,4 @@
-"""Writes the commands that start and stop a node, as they work on this machine."""
+"""Builds the shell commands that start, stop and back up a node on this machine, for use in advice."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ class NodeCommands:
 
     @property
     def stop(self) -> str:
-        """The command that stops the node for good, or else words for that."""
+        """The command that stops and disables the service, or an instruction if the node is run by hand."""
         if self._service:
             return self._systemctl("disable --now")
         return say("press Ctrl-C where pledger node run --dir {dir} is running", self.folder)
 
     @property
     def restart(self) -> str:
-        """What to type to start the node, whether it runs or not."""
+        """The command that restarts the node, or starts it if it is stopped."""
         return self._systemctl("restart") if self._service else self.while_stopped()
 
     def while_stopped(self, *commands: str) -> str:

@@ -17,10 +17,10 @@ from pledger.workspace.store.folder import WorkspaceFolder
 START_MAX_S = 20.0
 """Seconds to wait. A node starts in about two seconds, and in ten on a busy machine."""
 QUIET_S = 3.0
-"""Seconds after which the user is told why nothing happens."""
+"""Seconds after which a message tells the user that the command is waiting."""
 POLL_S = 0.1
 _STARTING = ("empty", "peers_silent")
-"""The causes in the status of a node that has just begun to listen."""
+"""The values of ``cause`` in the status of a node that is still starting."""
 
 
 def await_own_node(workspace: WorkspaceFolder) -> None:
@@ -51,7 +51,7 @@ def _is_starting(url: str, ledger_id: str) -> bool:
         with HttpClient(url, START_MAX_S) as client:
             status = client.run(fetch_json("/v1/status"))
     except (Unreachable, ProblemAnswer) as error:
-        return type(error) is Unreachable  # nobody listens yet; its subclasses are other troubles
+        return type(error) is Unreachable  # nobody listens yet; its subclasses are other errors
     if status.get("ledger_id", ledger_id) != ledger_id:
         raise Unreachable(
             "the node of another ledger answers at {url}: stop it, and start yours with pledger node run", url

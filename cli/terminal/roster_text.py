@@ -27,7 +27,7 @@ _RIGHTS = {
     ("writers", True): Sentence("Let {role} write {kind}, for the purpose {purpose}."),
     ("writers", False): Sentence("No longer let {role} write {kind}, for the purpose {purpose}."),
 }
-"""A list of a kind of record, and whether a right is added to it, to the sentence."""
+"""The sentence for a changed permission, by the schema's list and whether the permission is added."""
 
 
 def describe_changes(previous: Roster, roster: Roster) -> list[str]:
@@ -129,7 +129,7 @@ def _difference_lines(difference: Difference) -> Iterator[str]:
 
 
 def _place(path: list[str]) -> str:
-    """Return where a value stands. What belongs to a kind of record begins with the kind's name."""
+    """Return a JSON path for display. Paths inside a kind of record begin with the kind's name."""
     return " / ".join(path[2:] if path[:2] == ["record_schema", "kinds"] and path[2:] else path)
 
 
@@ -156,7 +156,7 @@ def last_write_text(roster: Roster) -> str:
 
 
 def voters_text(roster: Roster, key_names: Iterable[str]) -> str:
-    """Return who holds some keys that vote on the version after ``roster``."""
+    """Return the holders of the named voting keys as text: agencies, or the recovery key's holder."""
     agencies = {root_key_name(roster.ledger, name): name for name in roster.agencies}
     return ", ".join(agencies.get(name) or say("the holder of the recovery key") for name in key_names)
 

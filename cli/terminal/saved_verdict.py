@@ -1,5 +1,4 @@
-"""The part of ``pledger verify`` that checks whether the files that a family saved prove that a node
-cheated."""
+"""The part of ``pledger verify`` that checks a family's saved files for proof that a node hid records."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ from pledger.errors import Usage
 
 PUBLIC_FILE = "agency.json"
 PUBLIC_BYTES_MAX = 10_000
-"""Most bytes in an ``agency.json``. The file has five short fields."""
+"""Maximum size of an ``agency.json``. The file has five short fields."""
 PORTS = range(8700, 8800)
 ID_CHARS_MAX = 40
 """Longest code that is made from a name: the limit for a school's code."""
@@ -138,9 +138,10 @@ def check_port(plan: AgencyPlan) -> None:
 
 
 def free_loopback_url(directory: Path) -> str:
-    """Return the address for a node on this machine alone: the first free port from 8700 on.
+    """Return a loopback URL with the first free port from 8700 on.
 
-    A port is not free if an agency beside ``directory`` has chosen it, whose node may not run yet.
+    Ports configured by agencies in sibling folders of ``directory`` are skipped, even if their nodes are
+    stopped.
     """
     neighbours = (
         path

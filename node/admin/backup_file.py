@@ -63,7 +63,7 @@ class BackupMember:
 
 
 def pack(files: Mapping[str, Path], target: Path, wrapping: WrappingKeys, now_s: int) -> dict[str, int]:
-    """Move files into a new backup, and return their sizes in bytes by name. The files are gone then."""
+    """Move files into a new backup, and return their sizes in bytes by name. The originals are deleted."""
     sizes = dict[str, int]()
     with (
         write_stream(target) as stream,
@@ -82,10 +82,9 @@ def pack(files: Mapping[str, Path], target: Path, wrapping: WrappingKeys, now_s:
 
 @contextlib.contextmanager
 def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupMember]]:
-    """Yield the members of a backup, read from the disk. After the last member the backup is known to be
-    whole.
+    """Yield an iterator over the members of a backup. The backup is verified once the iterator is exhausted.
 
-    Raise `VerificationError` if the file is damaged or cut short, and the errors of `_DecryptingReader`.
+    Raise `VerificationError` if the file is damaged or truncated, and the errors of `_DecryptingReader`.
     """
 
     def members() -> Iterator[BackupMember]:
@@ -135,7 +134,7 @@ class _Blocks:
 class _EncryptingWriter:
     """Encrypts what tarfile writes.
 
-    Each piece waits for the next piece, because the last piece must be marked.
+    Each piece is buffered until the next one arrives, because the last piece must be marked as final.
     """
 
     def __init__(self, stream: BinaryIO, key: bytes) -> None:

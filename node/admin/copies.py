@@ -1,7 +1,8 @@
-"""Finds out whether another copy of a node runs, so that two copies never both begin to write.
+"""Detects another running copy of a node, so that two copies never both start to write.
 
-A copy is a process that answers as this agency at one of the agency's addresses, and does not run on this
-folder. Every command that lets a node write again asks first. The node asks once more before it opens an era.
+A copy is a process that answers as this agency at one of the agency's addresses, but does not run on this
+folder. Every command that lets a node write again checks for a copy first. The node checks once more before
+it opens an era.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def check_no_copy_at(urls: Iterable[str], agency: str, own_process: str = "") ->
 
 
 def own_status(config: Config) -> Mapping[str, Any] | None:
-    """Return the status of the node that runs on this folder; None if there is none, or it is silent."""
+    """Return the status of the node that runs on this folder; None if none runs, or it does not answer."""
     if (process := running_process(config.data)) is None:
         return None
     return next(

@@ -24,7 +24,8 @@ from pledger.errors import Usage
 
 RESTORED, KEY_STOLEN = "restored", "key_stolen"
 OPENING_S = 60.0
-"""Seconds to wait for a running node to open an era. It looks each second, and has to unlock the new keys."""
+"""Seconds to wait for a running node to open an era. It checks every second, and has to unlock the new keys.
+"""
 PAUSE_S = 0.2
 
 
@@ -82,8 +83,9 @@ def fetch_own_log(config: Config, reason_code: str, passphrase: str) -> None:
         fetch_back(config, passphrase)
 
 
-def completed(config: Config, decision: EraDecision, now: datetime.datetime) -> EraDecision:
-    """Add the keys that the log names and this node lacks, and the revocations that would be lost."""
+def complete_decision(config: Config, decision: EraDecision, now: datetime.datetime) -> EraDecision:
+    """Extend a repair decision: also rotate keys that this node lacks, and repeat revocations that would be
+    lost."""
     uses = dict.fromkeys([*decision.rotate, *lacking_keys(config)])
     decision = replace(decision, rotate=[use for use in uses if use in ROTATED])
     lost = [revoke.key for revoke in preview_era(config, decision, now).plan.lost_revokes()]
@@ -92,7 +94,7 @@ def completed(config: Config, decision: EraDecision, now: datetime.datetime) -> 
 
 @dataclass(frozen=True, slots=True)
 class EraOutcome:
-    """What became of an installed opening. "signed" means that no node runs to apply it."""
+    """The result of installing an opening. "signed" means that no node is running to apply it."""
 
     state: Literal["open", "signed", "refused", "waiting"]
     reason: str = ""

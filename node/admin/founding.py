@@ -52,7 +52,7 @@ class FirstClerk:
 
 
 def end_of_school_year(today: datetime.date) -> datetime.date:
-    """Return the last day that is proposed for a grant: the next 31 August that is not too near."""
+    """Return the default last day of a grant: the first 31 August at least `GRANT_DAYS_MIN` days away."""
     earliest = today + datetime.timedelta(days=GRANT_DAYS_MIN)
     end = datetime.date(earliest.year, 8, 31)
     return end if end >= earliest else end.replace(year=end.year + 1)
@@ -120,7 +120,7 @@ def open_first_workspace(
 
 
 def _is_running(config: Config) -> bool:
-    """Return whether a node of this ledger answers at the agency's address. Only a node that has run can."""
+    """Return whether a node of this ledger answers at the agency's address."""
     if config.data.exists():
         with contextlib.suppress(Unreachable), HttpClient(config.url, LOOK_TIMEOUT_S) as client:
             ledger_id = client.run(fetch_json("/v1/status")).get("ledger_id")

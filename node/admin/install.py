@@ -115,14 +115,14 @@ class InstallStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerPlan:
-    """The places of an agency's node on a server."""
+    """The paths of an agency's node on a server."""
 
     root: Path
     agency: str
 
     @property
     def is_real(self) -> bool:
-        """Whether this is the running system, and not a tree of folders."""
+        """Whether the target is the running system, rather than a folder given with ``--root``."""
         return self.root == Path("/")
 
     @property
@@ -137,7 +137,7 @@ class ServerPlan:
 
 
 def installed_as(directory: Path) -> ServerPlan | None:
-    """Return the places of the service that runs the node in a folder; None if none is installed for it."""
+    """Return the paths of the systemd service for the node in a folder; None if no service is installed."""
     folder = directory.resolve()
     if not folder.parent.match(HOME):
         return None
@@ -194,12 +194,13 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
 
 
 def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[InstallStep]:
-    """Return the step that gives a public file this text, if it has another; ``keep_old`` keeps the old
-    file."""
+    """Return the step that writes ``text`` to a world-readable file, or no step if the file already has it.
+
+    With ``keep_old`` the previous content is saved as NAME.old.
+    """
     old = path.with_name(f"{path.name}.old")
 
     def write() -> None:
-        """Write the file."""
         if keep_old and path.exists():
             copy_file(path, old)
         make_folder(path.parent, mode=0o755)
@@ -235,10 +236,9 @@ def _unit_steps(server: ServerPlan, program: Path) -> Iterator[InstallStep]:
 
 
 def _link_steps(link: Path, target: Path) -> Iterator[InstallStep]:
-    """Yield the step that makes a link, unless something has its name."""
+    """Yield the step that creates a symbolic link, unless the path already exists."""
 
     def make() -> None:
-        """Make the link."""
         make_folder(link.parent, mode=0o755)
         with disk_errors(link):
             link.symlink_to(target)
@@ -251,7 +251,6 @@ def _user_steps(server: ServerPlan) -> Iterator[InstallStep]:
     """Yield the step that adds the service's user. Below another root folder, only root can do that."""
 
     def add() -> None:
-        """Add the user, and its group."""
         make_folder(server.root / "etc", mode=0o755)
         for name in ("passwd", "group"):
             if not (path := server.root / "etc" / name).exists():
@@ -274,10 +273,9 @@ def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
 
 
 def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
-    """Yield the steps that make the node's folders, or give them to its user: a new disk belongs to root."""
+    """Yield the steps that create the node's folders or change their owner: root owns a new disk."""
 
     def make(path: Path, mode: int) -> None:
-        """Make a folder of the service's user."""
         make_folder(path, mode=mode)
         if (ids := _user_ids(server)) is not None:
             with disk_errors(path):
@@ -304,7 +302,7 @@ def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> 
         check_new_passphrase(passphrase)
 
     def store() -> None:
-        """Write the file, which stays with root."""
+        """Write the file, owned by root."""
         create_file(path, f"{passphrase}\n".encode())
         with disk_errors(path):
             system.give_to(path, 0, 0)

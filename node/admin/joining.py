@@ -52,7 +52,7 @@ class InvitedLedger:
     files: RosterFiles
 
 
-def look_at_ledger(invitation: Invitation, known: InvitedLedger | None = None) -> InvitedLedger:
+def fetch_ledger(invitation: Invitation, known: InvitedLedger | None = None) -> InvitedLedger:
     """Read the rosters at the inviting node; return ``known`` if the node has no later version.
 
     Raises `LedgerError` for rosters that a node would refuse, or that do not continue ``known``.
@@ -69,19 +69,18 @@ def look_at_ledger(invitation: Invitation, known: InvitedLedger | None = None) -
     return InvitedLedger(invitation=invitation, rosters=rosters, files=files)
 
 
-def look_again(first: Invitation, later: Invitation) -> InvitedLedger:
+def refetch_ledger(first: Invitation, later: Invitation) -> InvitedLedger:
     """Read the rosters at the address of a later invitation, and check them against both invitations.
 
-    The first invitation still says from which version on the agency is shown the differences.
+    The first invitation still determines from which roster version onwards changes are shown to the operator.
     """
-    ledger = look_at_ledger(later)
+    ledger = fetch_ledger(later)
     first.check_rosters(ledger.rosters)
     return replace(ledger, invitation=replace(first, url=later.url))
 
 
 def node_urls(ledger: InvitedLedger) -> list[str]:
-    """Return the present address of each node of a ledger. The roster may name addresses that were given
-    up."""
+    """Return the current address of each node of a ledger. The addresses in the roster may be out of date."""
     newest, url = ledger.rosters[-1], ledger.invitation.url
     if len(newest.agencies) == 1:
         return [url]
@@ -113,7 +112,7 @@ def begin_agency(plan: AgencyPlan, ledger: InvitedLedger, chosen: ChosenPassphra
 def ask_to_join(
     config: Config, ledger: InvitedLedger, unlock: Callable[[], RootKey], today: datetime.date
 ) -> str:
-    """Leave the agency's request at the inviting node, and return the check code.
+    """Submit the agency's join request to the inviting node, and return the check code.
 
     ``unlock`` is called only if a new request has to be signed.
     """
@@ -135,7 +134,7 @@ def ask_to_join(
 
 
 def offer_recovery_key(ledger: InvitedLedger, key: SigningKey, today: datetime.date) -> str:
-    """Leave an outsider's offer to hold the recovery key at the inviting node, and return the check code."""
+    """Submit an outsider's offer to hold the recovery key to the inviting node, and return the check code."""
     request = sign_join_request(RecoveryHolder(), ledger.rosters, key, day_number(today))
     with HttpClient(ledger.invitation.url) as client:
         client.run(post_join_request(request))
@@ -143,10 +142,10 @@ def offer_recovery_key(ledger: InvitedLedger, key: SigningKey, today: datetime.d
 
 
 def is_admitted(config: Config, ledger: InvitedLedger) -> bool:
-    """Return whether the newest roster names the agency; raise `Conflict` if no roster ever can.
+    """Return whether the newest roster lists the agency; raise `Conflict` if its id can never be used.
 
-    No version may have had the id with another key, whose holder could have written a log in the agency's
-    name.
+    That is the case if the id was removed, or if any version gave it to another key, whose holder could have
+    written a log in the agency's name.
     """
     member = members_of(ledger.rosters).get(config.agency)
     if member is None:
@@ -171,9 +170,9 @@ def unseen_versions(config: Config, ledger: InvitedLedger) -> list[tuple[Roster,
 
 
 def check_recovery_code(ledger: InvitedLedger, heard: str) -> None:
-    """Raise `VerificationError` unless the roster's recovery key has the check code that its holder has told.
+    """Raise `VerificationError` unless the roster's recovery key matches the code that its holder read out.
 
-    The other agency and the recovery key together can remove the newcomer.
+    This matters because the other agency and the recovery key together can remove the newcomer.
     """
     key = ledger.rosters[-1].recovery_key
     assert key is not None

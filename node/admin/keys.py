@@ -95,7 +95,7 @@ def make_keys(directory: Path, agency: str, passphrase: str) -> None:
 def make_recovery_key(path: Path, passphrase: str, node_passphrase: str | None, directory: Path) -> bytes:
     """Write a new recovery key into a new key file, and return the public key.
 
-    Raises `Usage` if ``passphrase`` is ``node_passphrase``, or opens the keys of a node in ``directory``.
+    Raises `Usage` if ``passphrase`` equals ``node_passphrase``, or unlocks the node's keys in ``directory``.
     """
     is_known = node_passphrase is not None and normalize("NFC", node_passphrase) == normalize(
         "NFC", passphrase

@@ -17,8 +17,8 @@ starting or hangs."""
 def command_url(config: Config) -> str:
     """Return the node's local address if the node answers there, and else the public address.
 
-    A server behind NAT often cannot reach its own public address. The public address is for a command in
-    another container, and for a machine that stands by.
+    A server behind NAT often cannot reach its own public address. The public address is needed by a command
+    in another container, or on a standby machine.
     """
     if config.local_url != config.url:
         with suppress(LedgerError), HttpClient(config.local_url, ANSWER_S) as client:

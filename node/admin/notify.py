@@ -1,6 +1,7 @@
-"""Gives the doctor's findings to the program that ``notify`` in ``node.toml`` names, when they change.
+"""Sends the doctor's findings, when they change, to the program configured as ``notify`` in ``node.toml``.
 
-The program gets no shell, no environment of this process and so no passphrase, and never runs as root.
+The program runs without a shell and never as root. It does not inherit the environment, which may contain a
+passphrase.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def notify(
 
 
 def _identity(finding: HealthFinding) -> str:
-    """Return a hash that stays the same while only ages, sizes and times in a finding change."""
+    """Hash a finding without its numbers, so that a changing age or size sends no new alert."""
     return _digest(f"{finding.state} {re.sub('[0-9]+', '', finding.detail)}")
 
 

@@ -72,7 +72,7 @@ class DraftChanges:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogEndQuery:
-    """The node to ask at which size and root an agency's log ends in the next roster."""
+    """Where to look up the final size and root hash of a log that the next roster ends."""
 
     url: str
     """The node's address."""
@@ -110,10 +110,10 @@ def next_roster(
     end, and the logs of agencies with a new root key.
     """
     before = versions[-1]
-    if strange := sorted({file.ledger for file in changes.public} - {before.ledger}):
+    if foreign := sorted({file.ledger for file in changes.public} - {before.ledger}):
         raise Usage(
             "one agency.json belongs to ledger {strange}, but this ledger is {ledger}",
-            strange[0],
+            foreign[0],
             before.ledger,
         )
     if unknown := sorted(set(leaving) - set(before.agencies)):
@@ -149,10 +149,9 @@ def next_roster(
 
 
 def check_recovery_handover(earlier: Sequence[Roster], roster: Roster) -> None:
-    """Raise `Usage` if a roster of two agencies has a recovery key from a version with a single agency.
+    """Raise `Usage` if a roster of two agencies reuses a recovery key from a version with a single agency.
 
-    An agency that is alone may hold the recovery key. With that key the agency could remove the second
-    agency.
+    A sole agency may hold the recovery key itself, and could use it to remove the second agency.
     """
     held = {version.recovery_key for version in earlier if len(version.agencies) == 1}
     if len(roster.agencies) > 1 and roster.recovery_key in held:
@@ -179,7 +178,7 @@ def find_previous(roster: Roster, file: Path | None, directory: Path) -> Roster 
 
 
 def check_retention(previous: Roster, roster: Roster, *, may_shorten: bool) -> None:
-    """Raise `Usage` if ``roster`` makes the last day of any record earlier, unless ``may_shorten``."""
+    """Raise `Usage` if ``roster`` shortens the retention period of any record, unless ``may_shorten``."""
     changes = shortenings(previous.record_schema, roster.record_schema)
     if changes and not may_shorten:
         raise Usage(
@@ -228,7 +227,7 @@ def _check_titles_kept(before: Roster, changes: DraftChanges, ended: Sequence[st
 
 
 def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -> None:
-    """Raise `Usage` if there is no recovery key, and a ledger with so few agencies needs this key."""
+    """Raise `Usage` if a ledger of one or two agencies has no recovery key."""
     if len(agencies) < RECOVERY_BELOW and recovery_key is None:
         raise Usage(
             "a ledger of one or two agencies needs a --recovery-key, or else a lost root key could never be "

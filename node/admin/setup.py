@@ -1,9 +1,8 @@
-"""Sets up the directory of an agency that founds a ledger or joins a ledger, and can begin again after a
-failure.
+"""Sets up the directory of an agency that founds or joins a ledger. A failed attempt can be repeated.
 
-``node.toml`` is written last. Before, the directory is no agency: no key has left the machine, and the next
-attempt deletes the keys of the failed attempt. `SETUP_FILE` says which key files these are. Afterwards no key
-is ever deleted, and the same file says that the agency's first steps are not finished.
+``node.toml`` is written last. Until then the directory is not an agency: no key has left the machine, and the
+next attempt deletes the keys of the failed attempt, which `SETUP_FILE` lists. Once ``node.toml`` exists no
+key is ever deleted, and `SETUP_FILE` only marks that the remaining steps are unfinished.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class Unfinished:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChosenPassphrases:
-    """The passphrases that the operator has chosen. For None, a passphrase is made and put on the sheet."""
+    """The passphrases that the operator chose. For None, one is generated and put on the printable sheet."""
 
     node: str | None = field(repr=False)
     root: str | None = field(repr=False)
@@ -147,7 +146,7 @@ def begin(plan: AgencyPlan) -> None:
 
 
 def finish(directory: Path) -> None:
-    """Note that the first steps of an agency are done."""
+    """Mark an agency's setup as complete, by deleting `SETUP_FILE`."""
     remove_files(directory / SETUP_FILE)
 
 
@@ -192,7 +191,7 @@ def _leftovers(directory: Path) -> set[Path]:
 
 
 def _is_file_of(path: Path, key: bytes) -> bool:
-    """Return whether a file has this public key, or is empty. Another stick may be mounted by now."""
+    """Return whether a file has this public key, or is empty. A different USB drive may be mounted by now."""
     if path.is_file():
         with suppress(Malformed):
             return path.stat().st_size == 0 or key in read_public_keys(path).keys.values()

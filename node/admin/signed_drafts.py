@@ -1,8 +1,8 @@
-"""Remembers which draft of each roster version a key has signed, so that the key signs no rival by mistake.
+"""Records which draft of each roster version a key has signed, to stop it signing a conflicting draft.
 
-A vote never expires. Somebody who has kept the votes for an abandoned draft can complete it at any time, and
-the ledger then has two versions of one number. Each line of a list is ``KEY VERSION HASH``, in hex and
-decimal.
+A vote never expires. Anyone who has kept the votes for an abandoned draft can complete it at any time, and
+the ledger then has two rosters with the same version number. Each line of a list is ``KEY VERSION HASH``, in
+hex and decimal.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ LIST_BYTES_MAX = 1024 * 1024
 
 
 def list_beside(key_file: Path) -> Path:
-    """Return the path of the list that travels with a key file."""
+    """Return the path of the list of signed drafts that is stored next to a key file."""
     return key_file.with_name(f"{key_file.name}.signed")
 
 
 def note_draft(lists: Sequence[Path], key: bytes, draft: Roster, *, may_overrule: bool) -> None:
-    """Write down that a key signs a draft. Call this before the signature exists.
+    """Record that a key is about to sign a draft. Call this before signing.
 
     Raises `Conflict` if any of the lists has another draft of the same version, unless ``may_overrule``. Only
-    the first list has to be writable, because a stick may be protected against writing.
+    the first list has to be writable, because a USB drive may be write-protected.
     """
     if draft.version == 1:  # each first version founds a ledger of its own
         return

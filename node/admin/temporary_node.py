@@ -15,8 +15,8 @@ from node.service.process import serve
 
 @contextmanager
 def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]]:
-    """Yield the running node and its address, and stop it when the block ends; raise what keeps it from
-    starting."""
+    """Start the node in a thread, yield it with its URL, and stop it afterwards. Startup errors are
+    re-raised."""
     started: SimpleQueue[str | BaseException] = SimpleQueue()
     nodes: list[Node] = []
     stops: list[Callable[[], object]] = []

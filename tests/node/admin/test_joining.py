@@ -34,16 +34,16 @@ def test_a_newcomer_takes_no_roster_that_its_node_would_refuse(monkeypatch: pyte
     second = roster(["a1", "puppet", "sport"], follows=FIRST)
     show(monkeypatch, parse_roster(second.raw.replace(b'"title": "puppet"', b'"title": "sport"')))
     with pytest.raises(Malformed, match="both called"):
-        joining.look_at_ledger(INVITATION)
+        joining.fetch_ledger(INVITATION)
 
 
 def test_the_history_cannot_be_exchanged_while_a_newcomer_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     show(monkeypatch, roster(["a1", "a2", "a3"], follows=FIRST))
-    known = joining.look_at_ledger(INVITATION)
+    known = joining.fetch_ledger(INVITATION)
     rival = roster(["a1", "puppet"], follows=FIRST)
     show(monkeypatch, rival, roster(["a1", "puppet", "sport"], follows=rival))
     with pytest.raises(VerificationError, match="second history"):
-        joining.look_at_ledger(INVITATION, known)
+        joining.fetch_ledger(INVITATION, known)
 
 
 def test_a_newcomer_inherits_no_log_that_others_wrote_in_its_name(
@@ -57,4 +57,4 @@ def test_a_newcomer_inherits_no_log_that_others_wrote_in_its_name(
     public = PublicFile(ledger="test", agency="sport", title="sport", url=URL, root_key=keys["sport"])
     (tmp_path / PUBLIC_FILE).write_text(json.dumps(public_value(public)))
     with pytest.raises(Conflict, match="to another root key"):
-        joining.is_admitted(parse_config(text.encode(), tmp_path), joining.look_at_ledger(INVITATION))
+        joining.is_admitted(parse_config(text.encode(), tmp_path), joining.fetch_ledger(INVITATION))
