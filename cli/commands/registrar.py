@@ -409,11 +409,9 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
 def list_command(
     school: str | None, agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None
 ) -> None:
-    """List the staff keys with their grants and revocations, from the node's database or else from the
-    verified public log.
+    """List the grants and revocations of staff keys, from the node's database or the verified public log.
 
-    Showing the school and role requires the passphrase. Staff see these only for current rights at their own
-    school.
+    Showing school and role needs the passphrase. Staff see them only for current rights at their own school.
     """
     agency = None
     if agency_dir:

@@ -296,9 +296,9 @@ def _details(report: Report, findings: Findings, outcome: AuditOutcome | None) -
             return
     if outcome is not None and report.verdict == "verified" and len(report.warnings) > 1:
         yield say(
-            "note 1 of {number} (see --json or --report for all): {text}",
-            len(report.warnings),
+            "note: {text} (further notes: {number}; see --json or --report)",
             translated(report.warnings[0]),
+            len(report.warnings) - 1,
         )
         return
     yield from (say("note: {text}", translated(warning)) for warning in report.warnings[:PROBLEMS_SHOWN])

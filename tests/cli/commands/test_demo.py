@@ -342,7 +342,7 @@ def test_a_dead_node_ends_it_with_a_clear_message(tmp_path: Path) -> None:
         os.kill(victim, signal.SIGKILL)
         text = process.stderr.read()
         assert process.wait(DEADLINE_S) not in (0, 130)
-    assert "the node of centre has ended" in text
+    assert "the node of centre has stopped unexpectedly" in text
     assert "Traceback" not in text
     assert nodes_below(directory) == []
 

@@ -235,7 +235,7 @@ def test_verify_recognises_the_files_of_operators(user: NewUser, tmp_path: Path)
     user.run(
         "agency", "sign", "card.draft", "--root-key", root_key, "--registrar", registrar, "-o", "card.entry"
     )
-    assert "a root key of district has signed" in user.say("verify", "card.entry")
+    assert "signed by a root key of district" in user.say("verify", "card.entry")
     signed = Path("card.entry").read_bytes()
     for place in (len(signed) - 1, signed.index(b"\xc4\x40") + 9):  # in the card, and in the signature
         Path("changed.entry").write_bytes(signed[:place] + bytes([signed[place] ^ 1]) + signed[place + 1 :])

@@ -145,7 +145,7 @@ def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(foun
     """The applicant says that it is from the club Otters, and asks for the records of school 7."""
     code = beside(founder, "club").ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     for meant in (("--school", "otters"), ("--issuer", "school-7")):
-        assert "asks for --school school-7" in founder.say("admit", code, *RIGHTS, *meant, code=2)
+        assert "asked for --school school-7" in founder.say("admit", code, *RIGHTS, *meant, code=2)
     said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
     assert "school-7 already has staff, and is currently called school-7" in said
     assert len(founder.ask("staff", "list")["staff"]) == 1
@@ -249,7 +249,7 @@ def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
         patch.setattr("cli.terminal.join_dialog.suppress", interrupt)
         said = sport.say("join", invitation_of(founder), "--agency", "sport", "--wait", code=2)
     assert code in said and "go on with pledger join" in said and sport.files() == before
-    assert "has agency sport" in sport.say("join", "--agency", "football", code=2)
+    assert "contains agency sport" in sport.say("join", "--agency", "football", code=2)
     founder.say("admit", code, other, "--yes")
     assert "sport has joined" in sport.say("join", "--wait", "--yes")
     assert "already contains an agency" in sport.say("join", "--agency", "sport", code=2)

@@ -144,7 +144,10 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     assert not drafted(made["centre"], "--record-schema", file, code=2).exists()
     roster = drafted(made["centre"], "--record-schema", file, "--shorten-retention")
     sign = ("roster", "sign", roster, "--dir", made["sport"].directory, "-o", tmp_path / "unseen.sig")
-    assert "(subject_result: 240 -> 7)" in say(*sign, code=2) and not (tmp_path / "unseen.sig").exists()
+    assert (
+        "(in months: subject_result: 240 -> 7)" in say(*sign, code=2)
+        and not (tmp_path / "unseen.sig").exists()
+    )
     assert "subject_result is kept 7 months instead of 240" in say(*sign, "--shorten-retention")
     finish(roster, signed(roster, made.values(), "--shorten-retention"), made["centre"])
     following = parse_roster(drafted(made["centre"], "--last-write-day", "2090-01-01").read_bytes())

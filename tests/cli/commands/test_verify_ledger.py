@@ -56,7 +56,7 @@ def test_a_success_has_at_most_five_lines_beside_its_table(tmp_path: Path) -> No
     words = ("verify", folder_with(files, tmp_path), "--ledger", ledger_id.hex())
     lines, report = say(*words).splitlines(), ask(*words)
     assert len(lines) - (1 + len(report["logs"])) <= 5 and len(report["warnings"]) > 1
-    assert lines[-1].startswith(f"note 1 of {len(report['warnings'])} ")
+    assert f"{report['warnings'][0]} (further notes: {len(report['warnings']) - 1};" in lines[-1]
 
 
 def test_an_agency_that_is_alone_is_told_why_nothing_is_certified(tmp_path: Path) -> None:
