@@ -28,10 +28,10 @@ from pledger.protocol.messages import Unreachable
 
 LABELS = {
     "alarm": Sentence("ALARM: {text}"),
-    "doubt": Sentence("doubt: {text}"),
+    "doubt": Sentence("warning: {text}"),
     "news": Sentence("new: {text}"),
 }
-"""The line for each weight of an observation, the gravest first."""
+"""The format of a line for each severity of observation, the most serious first."""
 
 
 @command("watch", "pledger watch watched", "pledger watch watched INVITATION")
@@ -42,29 +42,30 @@ LABELS = {
     "pause_s",
     type=click.IntRange(1),
     metavar="SECONDS",
-    help="Go on until stopped, with this pause between two rounds; otherwise do one round.",
+    help="Keep checking until stopped, with this pause between checks. Default: check once.",
 )
 @click.option(
     "--silent-days",
     type=click.IntRange(1),
     default=14,
     show_default=True,
-    help="Report a log that has had no entry for so many days.",
+    help="Report any log that has had no new entry for this many days.",
 )
 @network_option
 @home_option
 def watch(
     folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
 ) -> None:
-    """Keep a copy of a ledger, and report forks, rewrites, silent logs and every change of its rules.
+    """Keep a copy of a ledger, and report forks, rewritten or inactive logs, and every change to the ledger's
+    rules.
 
-    Needs no key. Each round asks several nodes, and verifies what is new. It ends with 1 after an alarm, and
-    with 3 if a node does not answer or a log is silent. The copy is in FOLDER/copy.
+    Needs no key. Each check queries several nodes, and verifies what is new. The exit code is 1 after an
+    alarm, and 3 if a node does not answer or a log is inactive. The copy is in FOLDER/copy.
 
     Without an INVITATION it watches this computer's ledger.
     """
     if pause_s is not None and output.is_json_wanted():
-        raise Usage("--json prints one round: leave out --every")
+        raise Usage("--json cannot be combined with --every")
     if folder.parts[:1] in (("http:",), ("https:",)):
         raise Usage("name the folder for the copy first: pledger watch FOLDER INVITATION")
     if text is None:
@@ -84,9 +85,9 @@ def watch(
     output.show(value, *_lines(found, found.observations))
     while pause_s is not None:
         time.sleep(pause_s)
-        told, found = {seen for seen in found.observations if seen.weight != "news"}, run()
-        if untold := [seen for seen in found.observations if seen not in told]:
-            output.show({}, *_lines(found, untold))
+        reported, found = {seen for seen in found.observations if seen.weight != "news"}, run()
+        if unreported := [seen for seen in found.observations if seen not in reported]:
+            output.show({}, *_lines(found, unreported))
     weights = {seen.weight for seen in found.observations}
     output.finish(
         output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
@@ -109,11 +110,15 @@ def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network]
 
 @contextmanager
 def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
-    """Yield a node's files. The user has chosen the invitation's address, and agencies all the others."""
+    """Yield a source for a node's files.
+
+    The invitation's address is the user's choice. All other addresses come from agencies, so they may not
+    lead into a private network unless the user allows it.
+    """
     closed: list[str] = []
 
     def is_open(address: str) -> bool:
-        """Return whether the monitor may connect to an IP address, and remember the others."""
+        """Return whether the monitor may connect to an IP address, and remember it if not."""
         if url == invitation.url or is_allowed(address, invitation.url, networks):
             return True
         closed.append(address)

@@ -36,7 +36,8 @@ registrar_option = click.option(
     "registrars",
     multiple=True,
     type=HEX32,
-    help="Public key of a registrar in the draft; without a terminal, give all of them.",
+    help="Confirm a registrar's public key in the draft. Without a terminal, you must confirm every key this "
+    "way.",
 )
 
 
@@ -57,12 +58,12 @@ def unlock_agency_root(
 
 def ask_root_key_file() -> Path | None:
     """Return the root key's file that a person names; None without a terminal, or without an answer."""
-    typed = output.ask_line(say("File of the agency's root key, on its USB drive (or nothing)"))
+    typed = output.ask_line(say("Path to the agency's root key file on its USB drive (Enter to skip)"))
     return Path(typed).expanduser() if typed else None
 
 
 def write_entry_file(target: Path, entry: Entry) -> None:
-    """Write an entry that the root key signed, for its way to the node. The file holds no secret."""
+    """Write an entry that the root key signed to a file, to be carried to the node. It contains no secret."""
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
 
 
@@ -76,7 +77,7 @@ def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bo
 
 
 def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str | None:
-    """Return what `node_passphrase` finds without asking anybody; None if there is nothing."""
+    """Return the node's passphrase from a file or the environment, without prompting, or else None."""
     stored = None if passphrase_file else read_stored_passphrase(directory)
     return stored or read_passphrase(os.environ, passphrase_file)
 
@@ -92,23 +93,24 @@ def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | 
 
 
 def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
-    """Ask the user to confirm the registrar keys on the draft of an agency's card of keys and addresses.
+    """Ask the user to confirm the registrar keys on a drafted card, except the keys in ``named``.
 
-    Keys in ``named`` are known already. For all other keys the user is asked. Raises `click.Abort` if the
-    answer is no, and `Usage` if there is no terminal to ask. The draft comes from a file, in which somebody
-    could have added an accomplice's key. False keys of the node would be noticed, because the node must have
-    their secrets.
+    Raises `click.Abort` if the answer is no, and `Usage` if there is no terminal. The draft comes from a
+    file, to which somebody could have added an accomplice's key. Forged node keys need no such check: they
+    would be noticed, because the node must have their secrets.
     """
     unknown = [key.hex() for key in drafted.registrar_keys if key not in named]
     if unknown and not output.is_attended():
         raise Usage(
-            "the draft lets these keys grant rights to staff: {unknown}; if they are your "
-            "registrars', add --registrar KEY for each",
+            "the draft allows these keys to grant rights to staff: {unknown}. If they belong to your "
+            "registrars, confirm each with --registrar KEY",
             ", ".join(unknown),
         )
     if unknown:
         table = Table(columns=["registrar keys"], rows=[[key] for key in unknown])
-        check_wanted("They may grant rights to staff. Are these your registrars' keys?", table, yes=False)
+        check_wanted(
+            "These keys can grant rights to staff. Are they your registrars' keys?", table, yes=False
+        )
 
 
 def registrar_options(drafted: Card) -> str:

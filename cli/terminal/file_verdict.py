@@ -1,7 +1,7 @@
-"""The part of ``pledger verify`` for the files of operators: rosters, signed cards, keys, drafts and backups.
+"""The part of ``pledger verify`` for operators' files: rosters, signed cards, keys, drafts and backups.
 
-A file that public keys cannot judge gets no verdict. The error names the type of the file, and the way to
-check it.
+A file that cannot be verified with public keys gets no verdict. Instead an error says what type of file it
+is, and how to check it.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from pledger.protocol.entries import parse_entry_file
 Judge = Callable[[Sequence[Roster]], str]
 """Checks a file against the ledger's rosters, and says what the file is; raises `LedgerError` otherwise."""
 
-_ELSEWHERE = (
+_UNVERIFIABLE = (
     (
         rb"pledger\x20backup \d",
         Sentence(
-            "{path} is a node's backup, and only its keys can check it: pledger node restore {path} --keys "
-            "COPY_OF_KEYS --check"
+            "{path} is a node's backup, which can only be checked with its keys: pledger node restore "
+            "{path} --keys COPY_OF_KEYS --check"
         ),
     ),
     (
@@ -48,7 +48,7 @@ _ELSEWHERE = (
     (
         rb"[a-z0-9.-]+/roster\n",
         Sentence(
-            "{path} has votes for a roster: pledger roster finish checks them together with that roster"
+            "{path} contains votes for a roster: pledger roster finish checks them together with that roster"
         ),
     ),
     (
@@ -58,18 +58,18 @@ _ELSEWHERE = (
         ),
     ),
 )
-"""How a file begins, and what checks such a file."""
+"""Patterns for the first bytes of files that cannot be verified here, each with the error to show."""
 
 
 def check_is_public(path: str, beginning: bytes) -> None:
     """Raise `Usage` if a file's first bytes show that no public key can verify the file."""
-    for pattern, text in _ELSEWHERE:
+    for pattern, text in _UNVERIFIABLE:
         if re.match(pattern, beginning):
             raise Usage(text, path)
 
 
 def is_key_file(data: bytes) -> bool:
-    """Return whether a file is meant as a key file."""
+    """Return whether the data looks like a key file, even a damaged one."""
     return data.startswith(b"{") and b'"argon2id"' in data
 
 
@@ -77,8 +77,8 @@ def key_file_text(path: Path) -> str:
     """Describe a key file's owner and keys; raise `LedgerError` if the file is damaged."""
     public = read_public_keys(path)
     return Sentence(
-        "an undamaged key file of {name}, with the keys: {keys}. Only its passphrase can show that it is no "
-        "forgery",
+        "an undamaged key file of {name}, with the keys: {keys}. Without its passphrase, a forgery cannot "
+        "be ruled out",
         public.name,
         ", ".join(public.keys),
     )
@@ -101,8 +101,8 @@ def judge_of(path: str, data: bytes) -> Judge | None:
 def _judge_roster(roster: Roster, rosters: Sequence[Roster]) -> str:
     if all(version.hash != roster.hash for version in rosters):
         raise MissingData(
-            "this roster is no version of the ledger: it is a draft, or false. pledger roster show says "
-            "what it would change"
+            "this roster is not part of the ledger: it is a draft or a forgery. To see what it would "
+            "change, run pledger roster show"
         )
     return Sentence("version {version} of the roster of ledger {ledger}", roster.version, roster.ledger)
 
@@ -111,11 +111,13 @@ def _judge_entry(entry: Entry, rosters: Sequence[Roster]) -> str:
     header = entry.header
     root_keys = {roster.agencies.get(header.agency) for roster in rosters}
     if header.ledger_id != rosters[0].hash or header.author not in root_keys:
-        raise VerificationError("no root key of {agency} in this ledger has signed the entry", header.agency)
+        raise VerificationError(
+            "the entry is not signed by a root key of {agency} in this ledger", header.agency
+        )
     crypto.check_signature(*entry.signed_message)
     if not entry.bodies or records_root(list(map(public_hash, entry.bodies))) != header.records_root:
         raise VerificationError("the entry was changed after it was signed")
     return Sentence(
-        "an entry that a root key of {agency} has signed. That does not say whether it is in the log",
+        "an entry signed by a root key of {agency}. Whether it is in the log was not checked",
         header.agency,
     )

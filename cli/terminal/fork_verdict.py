@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,11 @@ _PROVES = {
     "leaf": "two checkpoints signed by the log key of {origin}, with different entries at index {index}",
     "opening": "two openings of {origin} with different log keys, both signed by the agency's root key",
 }
-"""Kind of evidence to a sentence that explains it."""
+"""The explanation of each kind of evidence."""
+KEY_NOT_PERSON = "The evidence identifies a key, not a person: a clone, a restore or a theft can cause it."
+BRANCH_COLUMNS = ("branch", "entries", "diverges at", "certified", "status")
+_STATUSES = {"part": "kept", "open": "unresolved", "ended": "cut off by roster", "late": "found after repair"}
+"""Readable names for the values of `ledger.forks.repair.BranchStatus`, which ``--json`` keeps."""
 
 
 def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
@@ -27,12 +32,12 @@ def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
     output.show(
         {"verdict": "proven", "bytes": len(raw), **fork_value(fork)},
         f"PROVEN: {explanation(fork)}",
-        "It accuses a key, not a person: a cloned or restored machine and a thief look the same.",
+        KEY_NOT_PERSON,
     )
 
 
 def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
-    """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
+    """Return the log keys and root keys that could have signed a fork of ``origin``.
 
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
@@ -65,8 +70,14 @@ def explanation(fork: Fork) -> str:
     return _PROVES[fork.kind].format(index=fork.index, origin=fork.origin)
 
 
+def branch_row(branch: Mapping[str, Any]) -> list[object]:
+    """Return a branch's cells for `BRANCH_COLUMNS`. A running node reports only the branch's name."""
+    sizes = [branch.get(name, "") for name in ("size", "parts_at", "certified_size")]
+    status = branch.get("status", "")
+    return [branch["name"][:16] or "main", *sizes, _STATUSES.get(status, status)]
+
+
 def fork_value(fork: Fork) -> dict[str, Any]:
-    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused
-    key."""
+    """Return a proven fork for ``--json``: its log, its kind, its index, and the key that signed it."""
     accused = accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

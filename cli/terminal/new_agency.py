@@ -48,22 +48,22 @@ def ask_name(question: str, code: str | None, title: str | None, default: str) -
     return code, title or code
 
 
-def ask_about(
+def ask_school_details(
     title: str | None, town: str | None, telephone: str | None
 ) -> tuple[str | None, str | None, str | None]:
     """Return the name, town and telephone of a school. In a terminal, ask for each value that is None."""
     if title is None:
         title = output.ask_line(say("Name of the school")) or None
     if town is None:
-        town = output.ask_line(say("Its town (or nothing)")) or None
+        town = output.ask_line(say("The school's town (Enter to skip)")) or None
     if telephone is None:
         telephone = _ask_telephone()
     return title, town, telephone
 
 
 def _ask_telephone() -> str | None:
-    """Return the number that a person types; None for no answer. A wrong answer is asked again."""
-    while telephone := output.ask_line(say("Its telephone, for families (or nothing)")):
+    """Ask for a telephone number until it is valid; return None for an empty answer."""
+    while telephone := output.ask_line(say("The school's telephone number for families (Enter to skip)")):
         try:
             check_telephone(telephone)
         except Malformed as error:
@@ -77,8 +77,8 @@ def check_same_agency(options: AgencyOptions, config: Config) -> None:
     """Raise `Usage` if the options contradict the agency that an earlier attempt has made."""
     if options.agency not in (None, config.agency) or options.url not in (None, config.url):
         raise Usage(
-            "{directory} has agency {agency} at {url} already: go on without --agency and --url, or choose "
-            "another --dir",
+            "{directory} already contains agency {agency} at {url}: run the command without --agency and "
+            "--url, or choose another --dir",
             options.directory,
             config.agency,
             config.url,
@@ -117,10 +117,11 @@ def parse_networks(typed: Iterable[str]) -> list[Network]:
 def ask_networks(
     own_url: str, urls: Iterable[str], known: Sequence[Network], *, may_decline: bool = False
 ) -> list[Network]:
-    """Return ``known`` and the private networks that the operator opens, so that a node reaches ``urls``.
+    """Ask the operator to allow each private network in ``urls``; return these networks and ``known``.
 
-    Raises `Usage` if an address stays closed. With ``may_decline`` a person can say no and go on: otherwise
-    any agency could make a newcomer choose between opening its internal network and staying out.
+    Raises `Usage` if a network is not allowed. With ``may_decline`` the operator can refuse and continue:
+    otherwise any agency could force a newcomer to choose between opening its internal network and not
+    joining.
     """
     networks = list(known)
     for url in urls:
@@ -135,8 +136,8 @@ def ask_networks(
             output.remark(say("This node will not connect to {url}.", url))
         else:
             raise Usage(
-                "{url} is a private address, and a node connects only to the private networks that you name: "
-                "add --network {network}, or the larger network in which all nodes stand",
+                "{url} is a private address, and a node connects only to private networks that you allow: "
+                "add --network {network}, or a larger network that contains all nodes",
                 url,
                 network,
             )
@@ -165,6 +166,6 @@ def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
         yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
     for path in map(Path, key_files):
         if path.exists() and system.is_on_one_disk(path, directory):
-            yield say("Before real use, move this key to a stick: {path}", path)
+            yield say("Before real use, move this key to a USB drive: {path}", path)
         else:
             yield say("Keep this key in a safe, in two copies: {path}", path)

@@ -27,7 +27,7 @@ _RIGHTS = {
     ("writers", True): Sentence("Let {role} write {kind}, for the purpose {purpose}."),
     ("writers", False): Sentence("No longer let {role} write {kind}, for the purpose {purpose}."),
 }
-"""A list of a kind of record, and whether a right is added to it, to the sentence."""
+"""The sentence for a changed permission, by the schema's list and whether the permission is added."""
 
 
 def describe_changes(previous: Roster, roster: Roster) -> list[str]:
@@ -69,15 +69,15 @@ def _agency_changes(previous: Roster, roster: Roster) -> Iterator[str]:
     for name, end in roster.final_heads.items():
         if name in roster.agencies:
             yield say(
-                "Replace the root key of agency {agency}. Its log goes on in era {era}.", name, end.next_era
+                "Replace the root key of agency {agency}. Its log continues in era {era}.", name, end.next_era
             )
         else:
             yield say("Remove agency {agency}.", name)
             yield say(
                 "This is final. The schools of {agency} can record nothing more, and their rights can be "
                 "neither renewed nor revoked. Its families get no new slips, shares, links or awards. As "
-                "long as its node runs, they can still read, say no, erase and undo, and staff can read "
-                "until their rights end.",
+                "long as its node runs, they can still read, object, withdraw consent, erase records and "
+                "cancel requests, and staff can read until their rights expire.",
                 name,
             )
         yield say(
@@ -129,7 +129,7 @@ def _difference_lines(difference: Difference) -> Iterator[str]:
 
 
 def _place(path: list[str]) -> str:
-    """Return where a value stands. What belongs to a kind of record begins with the kind's name."""
+    """Return a JSON path for display. Paths inside a kind of record begin with the kind's name."""
     return " / ".join(path[2:] if path[:2] == ["record_schema", "kinds"] and path[2:] else path)
 
 
@@ -151,12 +151,12 @@ def _in_words(value: Json) -> str:
 def last_write_text(roster: Roster) -> str:
     """Return a line that says until which day staff may write."""
     if roster.last_write_day is None or roster.last_write_day > day_number(datetime.date.max):
-        return say("Staff may write without a last day.")
+        return say("There is no end date for writing records.")
     return say("Staff may write until {day}.", day_of(roster.last_write_day))
 
 
 def voters_text(roster: Roster, key_names: Iterable[str]) -> str:
-    """Return who holds some keys that vote on the version after ``roster``."""
+    """Return the holders of the named voting keys as text: agencies, or the recovery key's holder."""
     agencies = {root_key_name(roster.ledger, name): name for name in roster.agencies}
     return ", ".join(agencies.get(name) or say("the holder of the recovery key") for name in key_names)
 

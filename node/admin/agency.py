@@ -30,7 +30,7 @@ from pledger.errors import Usage
 
 PUBLIC_FILE = "agency.json"
 PUBLIC_BYTES_MAX = 10_000
-"""Most bytes in an ``agency.json``. The file has five short fields."""
+"""Maximum size of an ``agency.json``. The file has five short fields."""
 PORTS = range(8700, 8800)
 ID_CHARS_MAX = 40
 """Longest code that is made from a name: the limit for a school's code."""
@@ -97,7 +97,7 @@ def plan_agency(
     check_name(ledger, "ledger")
     check_title(title)
     if (directory / FILE_NAME).exists():
-        raise Usage("{directory} is an agency already: choose another --dir", directory)
+        raise Usage("{directory} already contains an agency: choose another --dir", directory)
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
     )
@@ -121,7 +121,7 @@ def plan_agency(
 def check_new_key_file(path: Path) -> None:
     """Raise `Usage` unless a key can be written to ``path``, which the operator has named."""
     if path.exists() or not path.parent.is_dir():
-        raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", path)
+        raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 
 def check_port(plan: AgencyPlan) -> None:
@@ -138,9 +138,10 @@ def check_port(plan: AgencyPlan) -> None:
 
 
 def free_loopback_url(directory: Path) -> str:
-    """Return the address for a node on this machine alone: the first free port from 8700 on.
+    """Return a loopback URL with the first free port from 8700 on.
 
-    A port is not free if an agency beside ``directory`` has chosen it, whose node may not run yet.
+    Ports configured by agencies in sibling folders of ``directory`` are skipped, even if their nodes are
+    stopped.
     """
     neighbours = (
         path
@@ -152,7 +153,7 @@ def free_loopback_url(directory: Path) -> str:
         if f'127.0.0.1:{port}"'.encode() not in settings:
             with suppress(StoreError), bind("127.0.0.1", port):
                 return f"http://127.0.0.1:{port}"
-    raise Usage("no usual port of this machine is free: name the node's address with --url")
+    raise Usage("all the default ports on this machine are in use: give the node's address with --url")
 
 
 def id_from(title: str) -> str:
@@ -208,7 +209,7 @@ def read_public_files(paths: Sequence[Path]) -> list[PublicFile]:
     """
     public = [_read_public_file(path) for path in paths]
     if len({file.agency for file in public}) != len(public):
-        raise Usage("an agency is named twice")
+        raise Usage("two of the files describe the same agency")
     return public
 
 

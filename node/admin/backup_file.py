@@ -63,7 +63,7 @@ class BackupMember:
 
 
 def pack(files: Mapping[str, Path], target: Path, wrapping: WrappingKeys, now_s: int) -> dict[str, int]:
-    """Move files into a new backup, and return their sizes in bytes by name. The files are gone then."""
+    """Move files into a new backup, and return their sizes in bytes by name. The originals are deleted."""
     sizes = dict[str, int]()
     with (
         write_stream(target) as stream,
@@ -82,10 +82,9 @@ def pack(files: Mapping[str, Path], target: Path, wrapping: WrappingKeys, now_s:
 
 @contextlib.contextmanager
 def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupMember]]:
-    """Yield the members of a backup, read from the disk. After the last member the backup is known to be
-    whole.
+    """Yield an iterator over the members of a backup. The backup is verified once the iterator is exhausted.
 
-    Raise `VerificationError` if the file is damaged or cut short, and the errors of `_DecryptingReader`.
+    Raise `VerificationError` if the file is damaged or truncated, and the errors of `_DecryptingReader`.
     """
 
     def members() -> Iterator[BackupMember]:
@@ -93,7 +92,11 @@ def open_backup(file: Path, wrapping: WrappingKeys) -> Iterator[Iterator[BackupM
         for member in tar:
             content = tar.extractfile(member) if member.isfile() else None
             if content is None:
-                raise Malformed("a backup has no file {name}: made by a newer pledger?", member.name)
+                raise Malformed(
+                    "the backup contains an unexpected file {name}: was it made by a newer version of "
+                    "pledger?",
+                    member.name,
+                )
             yield BackupMember(
                 name=member.name, size_bytes=member.size, made_s=int(member.mtime), content=content
             )
@@ -131,7 +134,7 @@ class _Blocks:
 class _EncryptingWriter:
     """Encrypts what tarfile writes.
 
-    Each piece waits for the next piece, because the last piece must be marked.
+    Each piece is buffered until the next one arrives, because the last piece must be marked as final.
     """
 
     def __init__(self, stream: BinaryIO, key: bytes) -> None:
@@ -176,11 +179,13 @@ class _DecryptingReader:
         number = int.from_bytes(stream.read(_NUMBER_BYTES))
         key = wrapping.key(number)
         if number > wrapping.newest:
-            raise StoreError("{path} is older than this backup: take its newest copy", wrapping.path)
+            raise StoreError(
+                "{path} is older than this backup: use the newest copy of the keys", wrapping.path
+            )
         if key is None:
             raise StoreError(
-                "{path} no longer opens, because it contains records that families had erased: take a newer "
-                "backup",
+                "{path} can no longer be decrypted, because it contains records that have since been erased "
+                "at a family's request: use a newer backup",
                 name,
             )
         own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))

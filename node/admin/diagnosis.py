@@ -24,7 +24,8 @@ from pledger.errors import Usage
 
 RESTORED, KEY_STOLEN = "restored", "key_stolen"
 OPENING_S = 60.0
-"""Seconds to wait for a running node to open an era. It looks each second, and has to unlock the new keys."""
+"""Seconds to wait for a running node to open an era. It checks every second, and has to unlock the new keys.
+"""
 PAUSE_S = 0.2
 
 
@@ -39,11 +40,15 @@ def find_reason(config: Config, hour: int) -> str | None:
     if not is_begun(config.log_database):
         return RESTORED if stale else None
     if stale and stale.remedy == "restore":
-        raise Usage("a new era cannot mend this, so ask the doctor: {detail}", stale.detail)
+        raise Usage(
+            "pledger repair cannot fix this problem, so run pledger node doctor: {detail}", stale.detail
+        )
     with AgencyFiles(config) as files:
         origin, rosters = files.origin, files.rosters
         if config.agency not in rosters[-1].agencies:
-            raise Usage("{agency} has left the ledger, so its log gets no new era", config.agency)
+            raise Usage(
+                "{agency} has left the ledger, so its log is closed and cannot be repaired", config.agency
+            )
         ends = [
             roster.final_heads[config.agency] for roster in rosters if config.agency in roster.final_heads
         ]
@@ -61,7 +66,7 @@ def find_reason(config: Config, hour: int) -> str | None:
     if lacking := lacking_keys(config):
         if set(lacking) == CARD_SECRETS:
             raise Usage(
-                "keys/node.key is another node's file, and a new era cannot mend that: ask the doctor"
+                "keys/node.key belongs to another node, which a repair cannot fix: run pledger node doctor"
             )
         return "key_lost"
     status = own_status(config)
@@ -78,8 +83,9 @@ def fetch_own_log(config: Config, reason_code: str, passphrase: str) -> None:
         fetch_back(config, passphrase)
 
 
-def completed(config: Config, decision: EraDecision, now: datetime.datetime) -> EraDecision:
-    """Add the keys that the log names and this node lacks, and the revocations that would be lost."""
+def complete_decision(config: Config, decision: EraDecision, now: datetime.datetime) -> EraDecision:
+    """Extend a repair decision: also rotate keys that this node lacks, and repeat revocations that would be
+    lost."""
     uses = dict.fromkeys([*decision.rotate, *lacking_keys(config)])
     decision = replace(decision, rotate=[use for use in uses if use in ROTATED])
     lost = [revoke.key for revoke in preview_era(config, decision, now).plan.lost_revokes()]
@@ -88,7 +94,7 @@ def completed(config: Config, decision: EraDecision, now: datetime.datetime) -> 
 
 @dataclass(frozen=True, slots=True)
 class EraOutcome:
-    """What became of an installed opening. "signed" means that no node runs to apply it."""
+    """The result of installing an opening. "signed" means that no node is running to apply it."""
 
     state: Literal["open", "signed", "refused", "waiting"]
     reason: str = ""
@@ -104,6 +110,8 @@ def wait_for_era(config: Config, opening: Entry) -> EraOutcome:
         if status.get("refused_opening") == opening.header.entry_id.hex():
             return EraOutcome("refused", restore_sentence(status["opening"], status["sentences"]))
         if time.monotonic() > end:
-            return EraOutcome("waiting", Sentence("it has not answered in {seconds} s", int(OPENING_S)))
+            return EraOutcome(
+                "waiting", Sentence("the node did not answer within {seconds} s", int(OPENING_S))
+            )
         time.sleep(PAUSE_S)
     return EraOutcome("signed")

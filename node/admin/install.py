@@ -115,14 +115,14 @@ class InstallStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerPlan:
-    """The places of an agency's node on a server."""
+    """The paths of an agency's node on a server."""
 
     root: Path
     agency: str
 
     @property
     def is_real(self) -> bool:
-        """Whether this is the running system, and not a tree of folders."""
+        """Whether the target is the running system, rather than a folder given with ``--root``."""
         return self.root == Path("/")
 
     @property
@@ -137,7 +137,7 @@ class ServerPlan:
 
 
 def installed_as(directory: Path) -> ServerPlan | None:
-    """Return the places of the service that runs the node in a folder; None if none is installed for it."""
+    """Return the paths of the systemd service for the node in a folder; None if no service is installed."""
     folder = directory.resolve()
     if not folder.parent.match(HOME):
         return None
@@ -176,7 +176,9 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         raise Usage("only root can install a node: type the command with sudo")
     if server.is_real and any(program.is_relative_to(home) for home in ("/home", "/root")):
         raise Usage(
-            "a service may not run {program} in a home folder: install pledger in /opt/pledger", program
+            "the service cannot run {program}, because it is in a home folder: install pledger in "
+            "/opt/pledger",
+            program,
         )
     files = [
         *_unit_steps(server, program),
@@ -187,17 +189,18 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         *_link_steps(server.root / "usr/local/bin/pledger", program),
     ]
     if files and server.is_real and Path("/run/systemd/system").is_dir():
-        files.append(InstallStep("let systemd read the units", partial(_run, "systemctl", "daemon-reload")))
+        files.append(InstallStep("reload the systemd units", partial(_run, "systemctl", "daemon-reload")))
     return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
 
 
 def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[InstallStep]:
-    """Return the step that gives a public file this text, if it has another; ``keep_old`` keeps the old
-    file."""
+    """Return the step that writes ``text`` to a world-readable file, or no step if the file already has it.
+
+    With ``keep_old`` the previous content is saved as NAME.old.
+    """
     old = path.with_name(f"{path.name}.old")
 
     def write() -> None:
-        """Write the file."""
         if keep_old and path.exists():
             copy_file(path, old)
         make_folder(path.parent, mode=0o755)
@@ -233,10 +236,9 @@ def _unit_steps(server: ServerPlan, program: Path) -> Iterator[InstallStep]:
 
 
 def _link_steps(link: Path, target: Path) -> Iterator[InstallStep]:
-    """Yield the step that makes a link, unless something has its name."""
+    """Yield the step that creates a symbolic link, unless the path already exists."""
 
     def make() -> None:
-        """Make the link."""
         make_folder(link.parent, mode=0o755)
         with disk_errors(link):
             link.symlink_to(target)
@@ -249,7 +251,6 @@ def _user_steps(server: ServerPlan) -> Iterator[InstallStep]:
     """Yield the step that adds the service's user. Below another root folder, only root can do that."""
 
     def add() -> None:
-        """Add the user, and its group."""
         make_folder(server.root / "etc", mode=0o755)
         for name in ("passwd", "group"):
             if not (path := server.root / "etc" / name).exists():
@@ -272,10 +273,9 @@ def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
 
 
 def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
-    """Yield the steps that make the node's folders, or give them to its user: a new disk belongs to root."""
+    """Yield the steps that create the node's folders or change their owner: root owns a new disk."""
 
     def make(path: Path, mode: int) -> None:
-        """Make a folder of the service's user."""
         make_folder(path, mode=mode)
         if (ids := _user_ids(server)) is not None:
             with disk_errors(path):
@@ -287,7 +287,7 @@ def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
         if not path.is_dir():
             yield InstallStep(f"make the folder {path}", partial(make, path, mode))
         elif system.is_root() and (ids is None or system.owner_of(path) != ids[0]):
-            yield InstallStep(f"give {path} to the user {USER}", partial(make, path, mode))
+            yield InstallStep(f"change the owner of {path} to {USER}", partial(make, path, mode))
 
 
 def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[InstallStep]:
@@ -302,7 +302,7 @@ def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> 
         check_new_passphrase(passphrase)
 
     def store() -> None:
-        """Write the file, which stays with root."""
+        """Write the file, owned by root."""
         create_file(path, f"{passphrase}\n".encode())
         with disk_errors(path):
             system.give_to(path, 0, 0)

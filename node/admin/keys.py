@@ -67,7 +67,8 @@ def check_root_key(config: Config, root: RootKey) -> None:
     rosters, _ = load_rosters(config)
     if has_left(config.agency, rosters):
         raise Usage(
-            "{agency} has left the ledger, so its root key signs nothing more. Its node needs no repair",
+            "{agency} has left the ledger, so its root key can no longer sign anything. Its node needs no "
+            "repair",
             config.agency,
         )
     if rosters[-1].agencies.get(config.agency) != root.signer.public_key:
@@ -94,7 +95,7 @@ def make_keys(directory: Path, agency: str, passphrase: str) -> None:
 def make_recovery_key(path: Path, passphrase: str, node_passphrase: str | None, directory: Path) -> bytes:
     """Write a new recovery key into a new key file, and return the public key.
 
-    Raises `Usage` if ``passphrase`` is ``node_passphrase``, or opens the keys of a node in ``directory``.
+    Raises `Usage` if ``passphrase`` equals ``node_passphrase``, or unlocks the node's keys in ``directory``.
     """
     is_known = node_passphrase is not None and normalize("NFC", node_passphrase) == normalize(
         "NFC", passphrase

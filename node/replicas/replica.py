@@ -142,7 +142,7 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
         raise (
             Refused(judged.violations)
             if judged.violations
-            else VerificationError("the log's first entry is not an opening")
+            else VerificationError("the log does not begin with a valid opening entry")
         )
     return key
 
