@@ -61,7 +61,7 @@ def parse_json(data: bytes, path: str) -> Json:
     except RecursionError:
         is_too_deep = True
     if is_too_deep:
-        raise Malformed("{path}: more than {most} objects and lists within each other", path, DEPTH_MAX)
+        raise Malformed("{path}: objects and lists are nested more than {most} levels deep", path, DEPTH_MAX)
     return value
 
 
@@ -76,7 +76,7 @@ def take_map(value: Json, path: str) -> dict[str, Json]:
         )
     for key in value:
         if type(key) is not str:
-            raise Malformed("{path}: key {key} is not a text", path, shown(key))
+            raise Malformed("{path}: key {key} is not a string", path, shown(key))
     return value
 
 
@@ -90,10 +90,10 @@ def take_members(
     for key in members:
         if key not in required and key not in optional:
             allowed = ", ".join((*required, *optional))
-            raise Malformed("{path}: unknown key {key}; known are {known}", path, shown(key), allowed)
+            raise Malformed("{path}: unknown key {key}; expected one of {known}", path, shown(key), allowed)
     for key in required:
         if key not in members:
-            raise Malformed("{path}: has no {key}", path, key)
+            raise Malformed("{path}: {key} is missing", path, key)
     return members
 
 
@@ -118,7 +118,7 @@ def take_distinct(value: Json, path: str) -> list[Json]:
     items = take_list(value, path)
     for index, item in enumerate(items):
         if item in items[:index]:
-            raise Malformed("{path}: {item} is there twice", path, shown(item))
+            raise Malformed("{path}: {item} is listed twice", path, shown(item))
     return items
 
 
@@ -126,7 +126,10 @@ def take_word(value: Json, path: str, known: Sequence[str]) -> str:
     """Check that ``value`` is a word from ``known``, and return the word."""
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: {value} is unknown; known are {known}", path, shown(value), ", ".join(known) or "none"
+            "{path}: {value} is unknown; expected one of {known}",
+            path,
+            shown(value),
+            ", ".join(known) or "none",
         )
     return value
 
@@ -135,7 +138,7 @@ def take_text(value: Json, path: str, pattern: re.Pattern[str]) -> str:
     """Check that ``value`` is a text that matches ``pattern`` from beginning to end, and return the text."""
     if type(value) is not str or not pattern.fullmatch(value):
         raise Malformed(
-            "{path}: {value} is not a text of the form {pattern}", path, shown(value), pattern.pattern
+            "{path}: {value} is not a string that matches {pattern}", path, shown(value), pattern.pattern
         )
     return value
 
@@ -166,7 +169,10 @@ def _unique_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     """Return the members of an object as a dictionary; raise `Malformed` if a key stands twice."""
     value = dict(pairs)
     if len(value) != len(pairs):
-        raise Malformed("a key occurs twice in {pairs}", shown(sorted((key for key, _ in pairs))))
+        raise Malformed(
+            "a JSON object has a duplicate key; its keys are {pairs}",
+            shown(sorted((key for key, _ in pairs))),
+        )
     return value
 
 

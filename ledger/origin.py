@@ -61,7 +61,7 @@ def parse_origin(text: str) -> Origin:
     """Parse a log's name ``<ledger>/<agency>/<era>``; raise `Malformed` for any other text."""
     parts = text.split("/")
     if len(parts) != 3 or not _ERA.fullmatch(parts[2]):
-        raise Malformed("origin {text} is not <ledger>/<agency>/<era>", repr(text[:80]))
+        raise Malformed("invalid log name {text}: expected <ledger>/<agency>/<era>", repr(text[:80]))
     return Origin(check_name(parts[0], "ledger"), check_name(parts[1], "agency"), int(parts[2]))
 
 

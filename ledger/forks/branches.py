@@ -103,7 +103,7 @@ class Branches:
         while head.era > 1:
             branch = self.holding(head)
             if branch is None or branch.kept is None:
-                raise MissingData("the {size} leaves of era {era} are missing", head.size, head.era)
+                raise MissingData("the first {size} entries of era {era} are missing", head.size, head.era)
             head = branch.kept
             history.append(head)
         return tuple(reversed(history))
@@ -177,7 +177,7 @@ class Branches:
         """Return the branch that contains the state ``head``; raise `MissingData` if it is missing."""
         branch = self.holding(head)
         if branch is None:
-            raise MissingData("the {size} leaves of era {era} are missing", head.size, head.era)
+            raise MissingData("the first {size} entries of era {era} are missing", head.size, head.era)
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
@@ -196,7 +196,9 @@ class Branches:
         known."""
         root = branch.head.root if size == branch.head.size else branch.root_at(size)
         if root is None:
-            raise MissingData("the root of {size} leaves of era {era} is missing", size, branch.head.era)
+            raise MissingData(
+                "the root hash of the first {size} entries of era {era} is missing", size, branch.head.era
+            )
         return root
 
 

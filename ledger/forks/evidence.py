@@ -110,7 +110,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     small, large = _checkpoint(small_note), _checkpoint(large_note)
     if small.origin != large.origin:
         raise Malformed(
-            "checkpoints of {origin} and {other_origin} are not two histories of one log",
+            "the checkpoints cannot prove a fork: they belong to different logs, {origin} and {other_origin}",
             repr(small.origin),
             repr(large.origin),
         )
@@ -121,7 +121,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     for claim, history in ((small, left), (large, right)):
         if root_at(history.reader, claim.size) != claim.root:
             raise VerificationError(
-                "the hashes do not lead to the root of the checkpoint of size {size}", claim.size
+                "the log's hashes do not match the root of the checkpoint of size {size}", claim.size
             )
     index = first_difference(left.reader, small.size, right.reader, large.size)
     if index == small.size:
@@ -135,7 +135,7 @@ def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
     first, second = sorted(_without_cosignatures(note, log_key) for note in (one, two))
     left, right = _checkpoint(first), _checkpoint(second)
     if (left.origin, left.size) != (right.origin, right.size):
-        raise Malformed("two notes prove a fork by themselves only if they are of one origin and size")
+        raise Malformed("two checkpoints alone can prove a fork only if they have the same origin and size")
     return None if left.root == right.root else _encode_evidence([VERSION, "size", first, second])
 
 
@@ -171,9 +171,14 @@ def parse_evidence(raw: bytes) -> Fork:
         case [int(version), "opening", list(one), list(two)] if version == VERSION:
             origins = {parse_origin(_read_card(side).origin) for side in (one, two)}
             if len(origins) != 1 or not one < two:
-                raise Malformed("two openings of one era must be in ascending order")
+                raise Malformed(
+                    "invalid fork evidence: the two openings must be of the same era and in ascending order"
+                )
             return Fork(origin=origins.pop(), kind="opening", index=0, evidence=raw)
-    raise Malformed("evidence is two notes, two notes with two leaves, or two openings")
+    raise Malformed(
+        "invalid fork evidence: expected two checkpoints, two checkpoints with two leaves, or two era "
+        "openings"
+    )
 
 
 def check_evidence(raw: bytes, suspects: SuspectKeys) -> Fork:
@@ -217,7 +222,7 @@ def _checkpoint(raw: bytes) -> Checkpoint:
     """
     checkpoint = parse_checkpoint(parse_note(raw).text)
     if checkpoint.extensions:
-        raise Malformed("a checkpoint of a ledger's log has no extension lines")
+        raise Malformed("extension lines are not allowed in this ledger's checkpoints")
     return checkpoint
 
 
@@ -251,7 +256,7 @@ def _card_of(leaf: Leaf) -> Card:
     records = map(parse_governance, leaf.entry.bodies)
     card = next((record for record in records if isinstance(record, Card)), None)
     if card is None:
-        raise Malformed("an opening has a card")
+        raise Malformed("the first entry of the era has no card")
     return card
 
 
@@ -259,21 +264,29 @@ def _encode_evidence(value: list[Any]) -> bytes:
     """Encode a piece of fork evidence; raise `Malformed` if the result exceeds `EVIDENCE_BYTES_MAX`."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
-        raise Malformed("evidence of {size} bytes, at most {most} are accepted", len(raw), EVIDENCE_BYTES_MAX)
+        raise Malformed(
+            "the fork evidence is too large: {size} bytes, the limit is {most}", len(raw), EVIDENCE_BYTES_MAX
+        )
     return raw
 
 
 def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> Fork:
     """Return the fork that two signed checkpoints claim; raise `Malformed` if they do not fit together."""
     if any(len(parse_note(note).lines) != 1 for note in (one, two)):
-        raise Malformed("a note in evidence bears the log's signature alone")
+        raise Malformed("invalid fork evidence: a checkpoint must have only the log's own signature")
     left, right = _checkpoint(one), _checkpoint(two)
     if left.origin != right.origin or not (left.size, one) < (right.size, two):
-        raise Malformed("two notes of one origin must be in ascending order of size and bytes")
+        raise Malformed(
+            "invalid fork evidence: the checkpoints must have the same origin and be in ascending order of "
+            "size and bytes"
+        )
     if (index is None) != (left.size == right.size) or (index is not None and index >= left.size):
-        raise Malformed("two notes of one size, or an index below the smaller of two sizes")
+        raise Malformed(
+            "invalid fork evidence: expected checkpoints of equal size, or different sizes and an index "
+            "below the smaller size"
+        )
     if index is None and left.root == right.root:
-        raise Malformed("two notes of one size and root are not a fork")
+        raise Malformed("the checkpoints have the same size and root, so they are not a fork")
     kind: Kind = "size" if index is None else "leaf"
     at = left.size if index is None else index
     return Fork(origin=parse_origin(left.origin), kind=kind, index=at, evidence=raw)
@@ -284,7 +297,7 @@ def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[b
     notes = [parse_note(raw) for raw in (one, two)]
     verifiers = (verifier_of(str(origin), key) for key in log_keys)
     if not any(all(is_signed(note, verifier) for note in notes) for verifier in verifiers):
-        raise VerificationError("the two checkpoints are not both signed by one log key of {origin}", origin)
+        raise VerificationError("the two checkpoints are not signed by the same log key of {origin}", origin)
 
 
 def _check_leaves(value: list[Any], index: int) -> None:
@@ -300,9 +313,13 @@ def _check_leaves(value: list[Any], index: int) -> None:
         check_inclusion(leaf, index, checkpoint.size, path, checkpoint.root)
         lefts.append(_left_siblings(index, checkpoint.size, path))
     if value[5][0] == value[6][0]:
-        raise VerificationError("both histories have the same leaf at index {index}", index)
+        raise VerificationError(
+            "invalid fork evidence: both histories have the same leaf at index {index}", index
+        )
     if lefts[0] != lefts[1]:
-        raise VerificationError("the histories differ before index {index} already", index)
+        raise VerificationError(
+            "invalid fork evidence: the histories already differ before index {index}", index
+        )
 
 
 def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
@@ -310,7 +327,7 @@ def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
     match side:
         case [bytes(leaf), list(path)] if _are_hashes([leaf, *path]):
             return leaf, path
-    raise Malformed("a side is a leaf hash and a path of hashes")
+    raise Malformed("invalid fork evidence: expected a leaf hash and an inclusion proof for each history")
 
 
 def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
@@ -343,7 +360,7 @@ def _read_card(side: list[Any]) -> Card:
             card = parse_governance(body)
             if isinstance(card, Card):
                 return card
-    raise Malformed("an opening is shown by header, signature, card, and the card's place and path")
+    raise Malformed("invalid fork evidence: expected [header, signature, card, place, path] for each opening")
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
@@ -351,7 +368,7 @@ def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: Su
     keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
-        raise VerificationError("both openings name one log key: its checkpoints are what could differ")
+        raise VerificationError("both openings of the era name the same log key, so they do not prove a fork")
 
 
 def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Card:
@@ -362,10 +379,13 @@ def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Ca
     raw, signature, body, place, path = side
     header = parse_header(raw)
     if (header.ledger_id, header.agency) != (suspects.ledger_id, origin.agency) or not header.is_public:
-        raise VerificationError("no public entry of this ledger and agency")
+        raise VerificationError(
+            "invalid fork evidence: an opening is not a public entry of this ledger and agency"
+        )
     if header.author not in suspects.root_keys:
         raise VerificationError(
-            "an opening is signed by the agency's root key, not {author}…", header.author.hex()[:16]
+            "an era's opening must be signed by the agency's root key, but is signed by {author}…",
+            header.author.hex()[:16],
         )
     crypto.check_signature(header.author, DOMAIN + raw, signature)
     check_inclusion(public_hash(body), place, header.records_count, path, header.records_root)

@@ -142,7 +142,7 @@ def parse_tree_path(path: str) -> RosterPath | LogPath:
             return _log_path(path, agency, era, branch, "/".join(rest))
         case ["log", agency, era, *rest]:
             return _log_path(path, agency, era, "", "/".join(rest))
-    raise Malformed("{path} is not a path of a ledger's static tree", repr(path[:120]))
+    raise Malformed("{path} is not a valid path for a ledger's published file", repr(path[:120]))
 
 
 def format_tree_path(path: RosterPath | LogPath) -> str:
@@ -173,7 +173,7 @@ def bytes_max(path: RosterPath | LogPath) -> int:
 def _log_path(path: str, agency: str, era: str, branch: str, file: str) -> LogPath:
     """Return the path of a log's file; raise `Malformed` if agency, era or file cannot have this name."""
     if not NAME.fullmatch(agency) or not is_era(era):
-        raise Malformed("{path} names no agency and era", repr(path[:120]))
+        raise Malformed("{path} does not contain a valid agency id and era", repr(path[:120]))
     is_whole = file in LOG_FILES or _TRANSITION.fullmatch(file) or (not branch and _PIECE.fullmatch(file))
     return LogPath(agency, int(era), branch, file if is_whole else parse_path(file))
 

@@ -57,7 +57,9 @@ def make_leaf(entry: Entry, *, prev: bytes, received_hour: int) -> Leaf:
     fields = [VERSION, prev, received_hour, entry.header.raw, entry.signature, list(entry.bodies)]
     raw = codec.encode(fields)
     if len(raw) > ENTRY_BYTES_MAX:
-        raise Malformed("a leaf of {size} bytes, at most {most} fit a bundle", len(raw), ENTRY_BYTES_MAX)
+        raise Malformed(
+            "the entry is too large for the log: {size} bytes, the limit is {most}", len(raw), ENTRY_BYTES_MAX
+        )
     return _checked_leaf(raw, prev, received_hour, entry)
 
 
@@ -65,7 +67,7 @@ def parse_leaf(raw: bytes) -> Leaf:
     """Return the leaf that ``raw`` encodes; raise `Malformed` for any other form."""
     value = codec.decode(raw, bytes_max=ENTRY_BYTES_MAX)
     if not codec.is_array(value, int, bytes, int, bytes, bytes, list):
-        raise Malformed("a leaf is an array of six: version, prev, hour, header, signature, bodies")
+        raise Malformed("invalid log leaf: expected [version, prev, hour, header, signature, bodies]")
     version, prev, hour, *entry = value
     if version != VERSION:
         raise Malformed(UNKNOWN_FORMAT, version)
@@ -83,16 +85,18 @@ def later_version(raw: bytes) -> int | None:
 def check_version(raw: bytes) -> None:
     """Raise `LaterLeaf` if a later version of the program has written a leaf."""
     if (version := later_version(raw)) is not None:
-        raise LaterLeaf("an entry of format version {version}: upgrade this program", version)
+        raise LaterLeaf("an entry has the newer format version {version}: upgrade this program", version)
 
 
 def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
     """Build a `Leaf`; raise `Malformed` for a wrong link length, hour or number of public records."""
     if len(prev) != 32 or hour > HOUR_MAX:
-        raise Malformed("prev has 32 bytes, and received_hour must be a plausible hour")
+        raise Malformed("invalid log leaf: prev does not have 32 bytes, or received_hour is out of range")
     header, bodies = entry.header, entry.bodies
     if len(bodies) != (header.records_count if header.is_public else 0):
-        raise Malformed("a public entry carries each of its bodies, a private one none")
+        raise Malformed(
+            "invalid log leaf: a public entry must contain all its records, and a private entry none"
+        )
     return Leaf(raw=raw, prev=prev, received_hour=hour, entry=entry)
 
 
@@ -110,7 +114,11 @@ def own_violations(leaf: Leaf, *, is_signed: bool, index: int | None = None) -> 
             violations.append(violation("entry.root", str(error), index=index))
         else:
             if root != leaf.header.records_root:
-                violations.append(violation("entry.root", "public bodies give another root", index=index))
+                violations.append(
+                    violation("entry.root", "the entry's content does not match its signed hash", index=index)
+                )
     if not is_signed:
-        violations.append(violation("entry.signature", "not the signature of the author's key", index=index))
+        violations.append(
+            violation("entry.signature", "the entry's signature does not match its author's key", index=index)
+        )
     return violations

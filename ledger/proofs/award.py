@@ -25,7 +25,7 @@ def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
         shown = parse_record_proof(proof).shown
         texts = [award_texts(shown.kind, shown.fields, language) for language in LANGUAGES]
         if signed.award.texts not in texts:
-            raise VerificationError("the text of this award does not follow from its record")
+            raise VerificationError("the text of this award does not match its record in the ledger")
     return proof, signed
 
 
@@ -47,4 +47,4 @@ def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequ
     is_explained = any(signed.award.narrative in kind.explanation.values() for kind in kinds)
     is_named = any(signed.award.issuer_name == roster.titles.get(agency) for roster in rosters)
     if not (is_explained and is_named):
-        raise VerificationError("the text of this award does not follow from its record")
+        raise VerificationError("the text of this award does not match its record in the ledger")

@@ -182,7 +182,7 @@ def _checked_portfolio(
         if record.request is not None:
             _check_request(envelope_of(record), known)
         elif record.hash not in copies:
-            raise VerificationError("a slip in the proof is unknown here")
+            raise VerificationError("the proof of erasure refers to an unknown slip")
         if (second := second_of(record)) is not None and is_backdated(second, envelope_of(record)):
             raise VerificationError("a confirmation is dated before its request")
     held = portfolio_records(
@@ -285,15 +285,15 @@ def _check_form(record: Record, pseudonym: bytes, record_schema: RecordSchema) -
         or not _SCHOOL_YEAR.fullmatch(record.period)
         or (record.supersedes is None if is_withdrawal(record.fields) else check_fields(kind, record.fields))
     ):
-        raise Malformed("a proof of an erasure has only keys and requests of one family")
+        raise Malformed("a proof of erasure may contain only the keys and requests of one family")
 
 
 def _check_request(request: Envelope, known: Knowledge) -> None:
     """Raise `VerificationError` unless a request is signed, and meant for this ledger and agency."""
     if (request.ledger_id, request.agency) != (known.ledger_id, known.agency):
-        raise VerificationError("a request meant for another ledger or agency")
+        raise VerificationError("the request is addressed to another ledger or agency")
     if request.created_ms >= _YEAR_2100_MS:
-        raise VerificationError("the time of a request is after {year}", 2099)
+        raise VerificationError("the request is dated after the year {year}", 2099)
     request.check()
 
 

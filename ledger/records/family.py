@@ -104,9 +104,13 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     because the node writes acts only once an hour.
     """
     if record.request is None:
-        return Sentence("a family's wish needs the family's own signed request") if is_act(record) else ""
+        return (
+            Sentence("a family's decision can be recorded only with the family's own signed request")
+            if is_act(record)
+            else ""
+        )
     if not is_act(record):
-        return Sentence("only a family's wish may have a request attached")
+        return Sentence("only the record of a family's decision may have a request attached")
     try:
         asked = envelope_of(record)
         asked.check()
@@ -115,9 +119,9 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     except LedgerError as error:
         return Sentence("{problem}", error)
     if act != (record.kind, record.fields, record.supersedes) or record.request != act_request(asked, ever):
-        return Sentence("the family's request does not say this")
+        return Sentence("the record does not match the family's signed request")
     if held.has_request(asked, beside=record):
-        return Sentence("the family's request is in another record already")
+        return Sentence("the family's request has already been used for another record")
     return ""
 
 

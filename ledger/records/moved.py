@@ -76,7 +76,9 @@ def is_displaced(found: list[Violation]) -> bool:
 
 def _as_displaced(breach: Violation) -> Violation:
     """Convert a violation that only a move between branches caused into ``record.displaced``."""
-    text = Sentence("valid in its first place, and broken only by the move: {value}", breach)
+    text = Sentence(
+        "the record was valid until the repair of a fork moved it; now it breaks a rule: {value}", breach
+    )
     return replace(
         violation("record.displaced", text, record=breach.record),
         existing=breach.existing,

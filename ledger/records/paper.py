@@ -57,7 +57,7 @@ CLOCKS_APART_MS = 10 * 60 * 1000
 """Most by which the clocks of two signers differ: a node accepts each within five minutes of its own."""
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff tells the other."""
-TAKES_TWO = Sentence("this needs a second member of staff")
+TAKES_TWO = Sentence("a second member of staff must confirm this")
 _REASONS = ("decision_changed", "court")
 """Reasons for which staff can end a slip. "Misfiled" is no such reason, because the content of misfiled
 records is destroyed."""
@@ -86,17 +86,17 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         and record.request == request_value(first, second)
     )
     if not is_said:
-        return Sentence("the request of the staff does not say this")
+        return Sentence("the record does not match the request that staff signed")
     others = [(other, asked) for other, asked in held.acts() if other.hash != record.hash]
     if any(asked.id == first.id for _, asked in others):
-        return Sentence("this request of the staff is in another record already")
+        return Sentence("this staff request has already been used for another record")
     if first.name == PAPER and any(scan_of(other) == scan_of(record) for other, _ in others):
         return Sentence("this form is recorded already: the family must sign a new one")
     taken_back = held.live.get(record.supersedes or b"") if first.name == PAPER else None
     if taken_back is not None and not may_take_back_on_paper(taken_back, held):
         return Sentence(
-            "slip {number} asked for this, and only this slip can take it back: if the slip is lost, end it "
-            "first",
+            "this request was made with slip {number}, and only that slip can withdraw it: if the slip is "
+            "lost, end it first",
             slip_number(held.asker_of(taken_back)),
         )
     return TAKES_TWO if second is None and needs_confirmation(first, act.kind, act.fields) else ""
@@ -110,10 +110,10 @@ def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None =
     `Malformed` if no record can be made, with the reason.
     """
     if first.name not in _MAKE:
-        raise Malformed("staff cannot ask the node for {action}", repr(first.name))
+        raise Malformed("{action} is not an action that staff can request", repr(first.name))
     last = first if second is None else second
     if last.day.year > LAST_YEAR:
-        raise Malformed("the time of a request is after {year}", LAST_YEAR)
+        raise Malformed("the request is dated after the year {year}", LAST_YEAR)
     return _MAKE[first.name](first, held, last)
 
 
@@ -150,11 +150,11 @@ def _check_second(first: Envelope, second: Envelope) -> None:
     """Raise `LedgerError` unless a second member of staff confirmed exactly the request ``first`` in time."""
     second.check()
     if (second.name, dict(second.arguments)) != (CONFIRM, {"request": first.id}):
-        raise Malformed("the second member of staff confirmed something else")
+        raise Malformed("the second member of staff confirmed a different request")
     if second.key == first.key:
         raise Malformed("you entered this, so you cannot confirm it: ask a colleague")
     if (second.day - first.day).days > DAYS_TO_CONFIRM:
-        raise Malformed("it had to be confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
+        raise Malformed("the request was not confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
 
 
 def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> RequestedRecord:
@@ -171,15 +171,17 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
         } if not rest and name in ON_PAPER and len(scan) == HASH_BYTES:
             _check_signed_on(signed_on, first)
         case _:
-            raise Malformed("paper has {pseudonym, action, arguments, scan, signed_on, slip}")
+            raise Malformed(
+                'invalid "paper" request: expected {pseudonym, action, arguments, scan, signed_on, slip}'
+            )
     if slip:
         _check_named_slip(slip, name, held)
     asked = replace(first, arguments=arguments, created_ms=last.created_ms)
     act = ACTIONS[name](asked, held, None)
     if act is None:
         raise Malformed(
-            "this is not possible: a law requires the record, the record is no longer live, or a value is "
-            "wrong"
+            "the form cannot be recorded: a law requires the record, the record has been corrected or "
+            "withdrawn, or a value is wrong"
         )
     return act
 
@@ -190,11 +192,11 @@ def _check_named_slip(slip: str, action: str, held: PortfolioRecords) -> None:
     if printed is None or printed.hash not in held.live:
         if held.was_opened(slip) and slip in held.slips():
             raise Malformed(
-                "slip {number} was opened, so no form speaks for it: its holder uses the family's page, or "
-                "has the slip ended as lost, or signs a form without a number",
+                "slip {number} has been opened, so a paper form cannot be entered for it: its holder can "
+                "use the family's page, report the slip as lost, or sign a form without a slip number",
                 slip_number(slip),
             )
-        raise Malformed("there is no such slip in force")
+        raise Malformed("there is no such slip, or it is no longer valid")
     if action != "dispute" and not has_full_rights(printed):
         raise Malformed("slip {number} is for viewing only", slip_number(slip))
 
@@ -234,7 +236,7 @@ def _record_of_slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> Reque
                 "who": who.hex(),
             }
             return RequestedRecord(KEY_KIND, fields)
-    raise Malformed("slip has {pseudonym, key, slip_signature, holder, scope, who}")
+    raise Malformed('invalid "slip" request: expected {pseudonym, key, slip_signature, holder, scope, who}')
 
 
 def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> RequestedRecord:
@@ -250,9 +252,9 @@ def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> Requested
             replaced = {key.supersedes for key in keys}
             newest = next((key for key in keys if key.hash in held.live and key.hash not in replaced), None)
             if newest is None:
-                raise Malformed("there is no such slip in force")
+                raise Malformed("there is no such slip, or it is no longer valid")
             return RequestedRecord(KEY_KIND, {"reason_code": reason}, newest.hash)
-    raise Malformed("end_slip has {pseudonym, slip, reason}")
+    raise Malformed('invalid "end_slip" request: expected {pseudonym, slip, reason}')
 
 
 _MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip}

@@ -84,12 +84,12 @@ def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES
             pass
         case _:
             raise Malformed(
-                "a request is an array of eight: version, ledger, agency, key, nonce, time, action, arguments"
+                "invalid request: expected [version, ledger, agency, key, nonce, time, action, arguments]"
             )
     if version != VERSION:
         raise Malformed(UNKNOWN_FORMAT, version)
     if (len(ledger_id), len(key), len(nonce)) != (32, KEY_BYTES, NONCE_BYTES):
-        raise Malformed("ledger id and key have 32 bytes each, a nonce 16")
+        raise Malformed("invalid request: ledger id and key must have 32 bytes each, and the nonce 16")
     return Envelope(
         raw=raw,
         signature=signature,
@@ -355,4 +355,4 @@ def _envelope(value: object) -> Envelope:
     match value:
         case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second", "slip"}:
             return parse_envelope(raw, signature)
-    raise Malformed("a record's request is {raw, signature}")
+    raise Malformed("the request attached to the record is invalid: expected {raw, signature}")

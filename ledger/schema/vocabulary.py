@@ -123,7 +123,7 @@ def check_words(name: str, path: str) -> None:
     words = FORBIDDEN_WORDS.intersection(name.split("_"))
     if words:
         found = ", ".join(sorted(words))
-        raise Malformed("{path}: {found} is never allowed as a kind or a field", path, found)
+        raise Malformed("{path}: {found} is never allowed in the name of a kind or a field", path, found)
 
 
 def take_purposes(value: Json, path: str) -> tuple[str, ...]:
@@ -140,7 +140,7 @@ def take_purpose(value: Json, path: str, known: Sequence[str]) -> str:
         raise Malformed("{path}: purpose {value} is never allowed", path, shown(value))
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: unknown purpose {value}; known are {known}", path, shown(value), ", ".join(known)
+            "{path}: unknown purpose {value}; expected one of {known}", path, shown(value), ", ".join(known)
         )
     return value
 
@@ -149,7 +149,7 @@ def take_role(value: Json, path: str, known: Sequence[str]) -> str:
     """Return a role from JSON; raise `Malformed` unless ``known`` contains the role."""
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: unknown role {value}; known are {known}", path, shown(value), ", ".join(known)
+            "{path}: unknown role {value}; expected one of {known}", path, shown(value), ", ".join(known)
         )
     return value
 
@@ -176,7 +176,11 @@ def take_readers(value: Json, path: str, roles: Sequence[str], purposes: Sequenc
     pairs = _take_pairs(value, path, roles, purposes)
     for role in FAMILY_ROLES:
         if role not in dict(pairs):
-            raise Malformed("{path}: {role} must be among them, the family reads every kind", path, role)
+            raise Malformed(
+                "{path}: {role} must be among the readers, because the family can read every kind of record",
+                path,
+                role,
+            )
     return pairs
 
 

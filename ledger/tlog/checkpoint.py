@@ -48,11 +48,13 @@ class Checkpoint:
     def __post_init__(self) -> None:
         """Raise `Malformed` for an empty or broken line, a size out of range, or a root of wrong length."""
         if not all(line and "\n" not in line for line in (self.origin, *self.extensions)):
-            raise Malformed("origin and extensions of a checkpoint are lines, none of them empty")
+            raise Malformed("a checkpoint's origin and extensions must each be one non-empty line")
         if not 0 <= self.size <= SIZE_MAX:
-            raise Malformed("a checkpoint's size is 0 to 2^63-1")
+            raise Malformed("a checkpoint's size must be from 0 to 2^63-1")
         if len(self.root) != HASH_BYTES:
-            raise Malformed("a checkpoint's root has {wanted} bytes, not {size}", HASH_BYTES, len(self.root))
+            raise Malformed(
+                "expected a checkpoint root of {wanted} bytes, got {size}", HASH_BYTES, len(self.root)
+            )
 
 
 def format_checkpoint(checkpoint: Checkpoint) -> str:
@@ -69,7 +71,7 @@ def parse_checkpoint(text: str) -> Checkpoint:
     check_text(text)
     lines = text[:-1].split("\n")
     if len(text) > NOTE_BYTES_MAX or len(lines) < 3:
-        raise Malformed("a checkpoint has the lines origin, size and root")
+        raise Malformed("invalid checkpoint: expected lines with origin, size and root")
     origin, size, root, *extensions = lines
     return Checkpoint(
         origin=origin, size=parse_size(size), root=parse_hash(root), extensions=tuple(extensions)
@@ -94,7 +96,7 @@ def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, No
     check_note(note, [verifier])
     if checkpoint.origin != verifier.name:
         raise VerificationError(
-            "key of {verifier} signed a checkpoint of {origin}",
+            "the checkpoint is signed by the key of {verifier}, but belongs to {origin}",
             repr(verifier.name),
             repr(checkpoint.origin[:80]),
         )
@@ -116,5 +118,5 @@ def parse_hash(text: str) -> bytes:
     """Return the hash that a base64 text encodes; raise `Malformed` unless there are exactly 32 bytes."""
     data = decode_base64(text)
     if len(data) != HASH_BYTES:
-        raise Malformed("a hash has {wanted} bytes, not {size}", HASH_BYTES, len(data))
+        raise Malformed("expected a hash of {wanted} bytes, got {size}", HASH_BYTES, len(data))
     return data

@@ -47,7 +47,7 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
     parse_checkpoint(checkpoint_text)
     verifier = verifier_of(name, signer.public_key, TYPE_COSIGNATURE)
     if not 0 <= timestamp <= TIMESTAMP_MAX:
-        raise Malformed("a cosignature's timestamp is 0 to 2^63-1 seconds")
+        raise Malformed("a cosignature's timestamp must be from 0 to 2^63-1 seconds")
     signature = signer.sign(_message(checkpoint_text, timestamp))
     payload = timestamp.to_bytes(TIMESTAMP_BYTES) + signature
     return format_line(SignatureLine(name=name, key_id=verifier.key_id, signature=payload))
@@ -62,17 +62,19 @@ def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteV
     """
     parse_checkpoint(checkpoint_text)
     if verifier.type != TYPE_COSIGNATURE:
-        raise Malformed("key of {verifier} is not a cosigner's", repr(verifier.name))
+        raise Malformed("key {verifier} is not a witness key", repr(verifier.name))
     if (line.name, line.key_id) != (verifier.name, verifier.key_id):
         raise VerificationError(
-            "line of {line} is not by the key {verifier}", repr(line.name), repr(verifier.name)
+            "the signature line of {line} was not made with the key {verifier}",
+            repr(line.name),
+            repr(verifier.name),
         )
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]
     if not line.is_canonical or len(signature) != SIGNATURE_BYTES or timestamp > TIMESTAMP_MAX:
         raise VerificationError("cosignature of {line} is malformed", repr(line.name))
     if not _is_signature(verifier.public_key, _message(checkpoint_text, timestamp), signature):
-        raise VerificationError("cosignature of {line} is bad", repr(line.name))
+        raise VerificationError("cosignature of {line} is invalid", repr(line.name))
     return timestamp
 
 

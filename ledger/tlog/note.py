@@ -82,11 +82,13 @@ class NoteVerifier:
         check_name(self.name)
         if self.type not in (TYPE_ED25519, TYPE_COSIGNATURE):
             raise Malformed(
-                "key of {value} has type {type}, only 1 and 4 (Ed25519) are known", repr(self.name), self.type
+                "key {value} has the unsupported type {type}: expected 1 or 4 (Ed25519)",
+                repr(self.name),
+                self.type,
             )
         if len(self.public_key) != KEY_BYTES:
             raise Malformed(
-                "key of {value} has {size} bytes, not {wanted}",
+                "key {value} has {size} bytes, expected {wanted}",
                 repr(self.name),
                 len(self.public_key),
                 KEY_BYTES,
@@ -132,7 +134,7 @@ def parse_vkey(vkey: str) -> NoteVerifier:
     verifier = NoteVerifier(name=name, type=key[0] if key else 0, public_key=key[1:])
     if verifier.key_id.hex() != key_id:
         raise Malformed(
-            "verifier key of {name} has key id {key_id}, not {other_key_id}",
+            "verifier key {name} has the wrong key id: expected {key_id}, got {other_key_id}",
             repr(name),
             verifier.key_id.hex(),
             key_id,
@@ -152,7 +154,9 @@ def format_line(line: SignatureLine) -> str:
     """Return the text of a signature line, without a newline, as `parse_line` reads the line."""
     if not line.is_canonical:
         raise Malformed(
-            "signature line of {line} has loose bits: pass on the note it came in", repr(line.name)
+            "the signature line of {line} is not canonical base64, so it cannot be written again: forward "
+            "the original note",
+            repr(line.name),
         )
     return f"{_LINE_START}{line.name} {encode_base64(line.key_id + line.signature)}"
 
@@ -191,25 +195,29 @@ def format_note(text: str, lines: Iterable[str]) -> bytes:
     whole = "".join([text, "\n", *(line + "\n" for line in lines)])
     data = whole.encode() if is_utf8(whole) else b""
     if parse_note(data).text != text:
-        raise Malformed("these lines are not signature lines of this text")
+        raise Malformed("cannot build a signed note: the lines are not valid signature lines for this text")
     return data
 
 
 def parse_note(data: bytes) -> Note:
     """Return the note in ``data``, with unchecked signatures; raise `Malformed` if ``data`` is no note."""
     if len(data) > NOTE_BYTES_MAX:
-        raise Malformed("a note of {size} bytes, at most {most} are read", len(data), NOTE_BYTES_MAX)
+        raise Malformed(
+            "the signed note is too large: {size} bytes, the limit is {most}", len(data), NOTE_BYTES_MAX
+        )
     try:
         whole = data.decode()
     except UnicodeDecodeError:
-        raise Malformed("a note is UTF-8 text") from None
+        raise Malformed("the signed note is not valid UTF-8") from None
     text, blank, signatures = whole.rpartition("\n\n")
     if not blank or not signatures.endswith("\n"):
-        raise Malformed("a note has a text, an empty line and at least one signature line")
+        raise Malformed("invalid signed note: expected a text, an empty line and at least one signature line")
     check_text(text + "\n")
     lines = signatures[:-1].split("\n")
     if len(lines) > SIGNATURE_LINES_MAX:
-        raise Malformed("{size} signature lines, at most {most} are read", len(lines), SIGNATURE_LINES_MAX)
+        raise Malformed(
+            "the signed note has {size} signature lines, the limit is {most}", len(lines), SIGNATURE_LINES_MAX
+        )
     return Note(text=text + "\n", lines=tuple(parse_line(line) for line in lines))
 
 
@@ -228,10 +236,10 @@ def check_note(note: Note, verifiers: Iterable[NoteVerifier]) -> tuple[NoteVerif
         if verifier is None:
             continue
         if not line.is_canonical or not is_signature(verifier.public_key, message, line.signature):
-            raise VerificationError("signature of {line} on the note is bad", repr(line.name))
+            raise VerificationError("the signature of {line} is invalid", repr(line.name))
         signed[line.name, line.key_id] = verifier
     if not signed:
-        raise VerificationError("the note bears no signature of a known key")
+        raise VerificationError("the text is not signed by any known key")
     return tuple(signed.values())
 
 
@@ -259,7 +267,9 @@ def check_name(name: str) -> None:
 def check_text(text: str) -> None:
     """Raise `Malformed` unless ``text`` can be signed: UTF-8, no control characters, a newline at the end."""
     if not text.endswith("\n") or _CONTROL_BUT_NEWLINE.search(text) or not is_utf8(text):
-        raise Malformed("a note's text is UTF-8 without control characters and ends in a newline")
+        raise Malformed(
+            "the text of a signed note must be UTF-8 without control characters, and end in a newline"
+        )
 
 
 def is_utf8(text: str) -> bool:
@@ -284,7 +294,7 @@ def decode_base64(text: str) -> bytes:
     """
     data = binascii.a2b_base64(text) if _BASE64.fullmatch(text) else None
     if data is None or encode_base64(data) != text:
-        raise Malformed("{size} characters that are not base64 in its one form", len(text))
+        raise Malformed("a text of {size} characters is not canonical base64", len(text))
     return data
 
 
@@ -292,7 +302,7 @@ def _key_parts(key: str) -> Sequence[str]:
     """Return name, key id and base64 of a verifier key. The base64 may contain plus signs too."""
     parts = key.split("+", 2)
     if len(key) > VKEY_CHARACTERS_MAX or len(parts) != 3:
-        raise Malformed("a key is written name+hhhhhhhh+base64")
+        raise Malformed("invalid verifier key: expected name+hhhhhhhh+base64")
     check_name(parts[0])
     if not _KEY_ID.fullmatch(parts[1]):
         raise Malformed("key id of {parts} is not 8 lowercase hex digits", repr(parts[0]))
@@ -312,7 +322,9 @@ def _by_name(verifiers: Iterable[NoteVerifier]) -> dict[KeyName, NoteVerifier]:
     by_name: dict[KeyName, NoteVerifier] = {}
     for verifier in verifiers:
         if verifier.type != TYPE_ED25519:
-            raise Malformed("key of {verifier} is a cosigner's, it signs no notes", repr(verifier.name))
+            raise Malformed(
+                "key {verifier} is a witness key, and can verify only cosignatures", repr(verifier.name)
+            )
         if by_name.setdefault((verifier.name, verifier.key_id), verifier) != verifier:
             raise Malformed("two keys named {verifier} share a key id", repr(verifier.name))
     return by_name

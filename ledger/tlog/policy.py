@@ -51,7 +51,7 @@ def parse_policy(text: str) -> Policy:
     """Return the policy in ``text``; raise `Malformed` with the line number if a line is wrong."""
     lines = text.split("\n")
     if len(lines) > LINES_MAX:
-        raise Malformed("a policy has at most {most} lines", LINES_MAX)
+        raise Malformed("the policy has more than {most} lines", LINES_MAX)
     reader = _PolicyParser()
     for number, line in enumerate(lines, start=1):
         words = line.split("#", 1)[0].split()
@@ -61,7 +61,7 @@ def parse_policy(text: str) -> Policy:
         except Malformed as error:
             raise Malformed("policy line {number}: {problem}", number, error) from None
     if reader.quorum is None:
-        raise Malformed("a policy has one quorum line")
+        raise Malformed("the policy has no quorum line")
     return Policy(
         logs=reader.logs,
         witnesses=reader.witnesses,
@@ -130,7 +130,8 @@ class _PolicyParser:
                 self.quorum = name
             case _:
                 raise Malformed(
-                    "{words} is not a line of a policy, or a second quorum", repr(" ".join(words)[:80])
+                    "{words} is not a valid policy line, or is a second quorum line",
+                    repr(" ".join(words)[:80]),
                 )
 
     def _new_key(self, vkey: str) -> NoteVerifier:
@@ -152,7 +153,7 @@ class _PolicyParser:
         """Make names members of a group; raise `Malformed` if a name is unknown or a member already."""
         for member in members:
             if member not in self._free:
-                raise Malformed("{member} is not defined, or a member already", member)
+                raise Malformed("{member} is not defined, or is already a member of a group", member)
             self._free.remove(member)
 
 
@@ -161,5 +162,5 @@ def _needed(word: str, members: int) -> int:
     if word in ("all", "any"):
         return members if word == "all" else 1
     if not (word.isascii() and word.isdigit() and len(word) <= 4) or not 1 <= int(word) <= members:
-        raise Malformed("{word} is not all, any, or a number of 1 to {members}", repr(word), members)
+        raise Malformed("expected all, any, or a number from 1 to {members}, got {word}", members, repr(word))
     return int(word)

@@ -45,12 +45,16 @@ class TlogProof:
     def __post_init__(self) -> None:
         """Raise `Malformed` if a part of the proof exceeds its limit, or the checkpoint has a wrong form."""
         if self.extra is not None and not 1 <= len(self.extra) <= EXTRA_BYTES_MAX:
-            raise Malformed("extra data of a proof has 1 to {most} bytes, or is left out", EXTRA_BYTES_MAX)
+            raise Malformed(
+                "a proof's extra data must have 1 to {most} bytes, or be left out", EXTRA_BYTES_MAX
+            )
         if not 0 <= self.index <= SIZE_MAX:
-            raise Malformed("a proof's index is 0 to 2^63-1")
+            raise Malformed("a proof's index must be from 0 to 2^63-1")
         if len(self.hashes) > PROOF_HASHES_MAX or any(len(part) != HASH_BYTES for part in self.hashes):
             raise Malformed(
-                "a proof has at most {most} hashes of {wanted} bytes", PROOF_HASHES_MAX, HASH_BYTES
+                "a proof must have at most {most} hashes, of {wanted} bytes each",
+                PROOF_HASHES_MAX,
+                HASH_BYTES,
             )
         _check_checkpoint(self.checkpoint)
 
@@ -77,16 +81,18 @@ def format_proof(proof: TlogProof) -> bytes:
 def parse_proof(data: bytes) -> TlogProof:
     """Return the proof in ``data``; raise `Malformed` if the form is wrong. Nothing is proven yet."""
     if len(data) > PROOF_BYTES_MAX:
-        raise Malformed("a proof of {size} bytes, at most {most} are read", len(data), PROOF_BYTES_MAX)
+        raise Malformed(
+            "the proof is too large: {size} bytes, the limit is {most}", len(data), PROOF_BYTES_MAX
+        )
     head, _, checkpoint = data.partition(b"\n\n")
     if not head.isascii():
-        raise Malformed("the lines of a proof before its checkpoint are ASCII")
+        raise Malformed("the lines of a proof before its checkpoint must be ASCII")
     header, *lines = head.decode().split("\n")
     if header != HEADER:
-        raise Malformed("a proof starts with the line {header}", HEADER)
+        raise Malformed("a proof must start with the line {header}", HEADER)
     extra = decode_base64(lines.pop(0)[6:]) if lines and lines[0].startswith("extra ") else None
     if not lines or not lines[0].startswith("index "):
-        raise Malformed("a proof states the index of its entry")
+        raise Malformed("the proof's index line is missing")
     index = parse_size(lines.pop(0)[6:])
     hashes = tuple(parse_hash(line) for line in lines[: PROOF_HASHES_MAX + 1])
     return TlogProof(extra=extra, index=index, hashes=hashes, checkpoint=checkpoint)

@@ -45,9 +45,9 @@ class Tile:
     def __post_init__(self) -> None:
         """Raise `Malformed` if level, index or width is out of range."""
         if self.level is not None and not 0 <= self.level <= LEVEL_MAX:
-            raise Malformed("a tile's level is 0 to {most}, not {level}", LEVEL_MAX, self.level)
+            raise Malformed("a tile's level must be from 0 to {most}, got {level}", LEVEL_MAX, self.level)
         if not 0 <= self.index <= INDEX_MAX or not 1 <= self.width <= TILE_WIDTH:
-            raise Malformed("no tile has index {index} and width {width}", self.index, self.width)
+            raise Malformed("a tile's index {index} or width {width} is out of range", self.index, self.width)
 
 
 def format_path(tile: Tile) -> str:
@@ -72,7 +72,9 @@ def parse_path(path: str) -> Tile:
         width=TILE_WIDTH if parts["width"] is None else int(parts["width"]),
     )
     if format_path(tile) != path:
-        raise Malformed("{path} is written {other_path}", repr(path), repr(format_path(tile)))
+        raise Malformed(
+            "tile path {path} is not canonical: expected {other_path}", repr(path), repr(format_path(tile))
+        )
     return tile
 
 
@@ -137,7 +139,9 @@ def encode_bundle(entries: Sequence[bytes]) -> bytes:
     for entry in entries:
         if len(entry) > ENTRY_BYTES_MAX:
             raise Malformed(
-                "an entry of {size} bytes, at most {most} fit a bundle", len(entry), ENTRY_BYTES_MAX
+                "an entry is too large for a bundle: {size} bytes, the limit is {most}",
+                len(entry),
+                ENTRY_BYTES_MAX,
             )
         parts += (len(entry).to_bytes(2), entry)
     return b"".join(parts)
@@ -155,7 +159,9 @@ def decode_bundle(data: bytes, count: int) -> list[bytes]:
             break
         entries.append(data[start:at])
     if len(entries) < count or at != len(data):
-        raise Malformed("{size} bytes are not a bundle of exactly {other_size} entries", len(data), count)
+        raise Malformed(
+            "the bundle of {size} bytes does not contain exactly {other_size} entries", len(data), count
+        )
     return entries
 
 
@@ -164,7 +170,7 @@ def split_tile(data: bytes, width: int) -> list[bytes]:
     _check_width(width)
     if len(data) != width * HASH_BYTES:
         raise Malformed(
-            "a tile of width {width} has {other_width} bytes, not {size}",
+            "a tile of width {width} must have {other_width} bytes, got {size}",
             width,
             width * HASH_BYTES,
             len(data),
@@ -203,10 +209,12 @@ def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes,
     ``parents``."""
     if len(left) != len(right):
         raise Malformed(
-            "{size} and {other_size} hashes where both trees have the same number", len(left), len(right)
+            "expected the same number of hashes from both trees, got {size} and {other_size}",
+            len(left),
+            len(right),
         )
     if parents is not None and (root_of(left), root_of(right)) != parents:
-        raise VerificationError("a tile does not hash to its node in the tile above")
+        raise VerificationError("a tile does not match its hash in the parent tile")
 
 
 def _equal_prefix(left: list[bytes], right: list[bytes]) -> int:
@@ -218,4 +226,4 @@ def _equal_prefix(left: list[bytes], right: list[bytes]) -> int:
 def _check_width(width: int) -> None:
     """Raise `Malformed` unless ``width`` is 1 to 256."""
     if not 1 <= width <= TILE_WIDTH:
-        raise Malformed("a tile is 1 to {most} wide, not {width}", TILE_WIDTH, width)
+        raise Malformed("a tile's width must be from 1 to {most}, got {width}", TILE_WIDTH, width)

@@ -68,10 +68,13 @@ def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts])
             yield LedgerChange("entries", Sentence("{agency}: new entries: {number}", agency, count))
         elif count < 0:
             yield LedgerChange(
-                "entries", Sentence("{agency}: entries that no longer count: {number}", agency, -count)
+                "entries",
+                Sentence("{agency}: entries that are no longer part of the log: {number}", agency, -count),
             )
         if (count := new.grants - old.grants) > 0:
-            yield LedgerChange("grants", Sentence("{agency}: new rights to write: {number}", agency, count))
+            yield LedgerChange(
+                "grants", Sentence("{agency}: new grants of the right to write: {number}", agency, count)
+            )
         if (count := new.revocations - old.revocations) > 0:
             yield LedgerChange("revocations", Sentence("{agency}: revoked keys: {number}", agency, count))
         if new.cards > old.cards > 0:

@@ -60,7 +60,7 @@ class DerivedFiles:
         self.paths_read.add(name)
         try:
             if read_file(self._source, path) not in (None, expected):
-                self._add(rule, Sentence("{path} does not fit the signed entries", name), name)
+                self._add(rule, Sentence("{path} does not match the signed entries", name), name)
         except Malformed as error:
             self._add("tree.limit", f"{name}: {error}", name)
         except MissingData:
@@ -78,7 +78,7 @@ class DerivedFiles:
             name = format_tree_path(path)
             with suppress(Malformed, MissingData):  # the report then names the file as not read
                 if not is_right(read_file(self._source, path) or b"", width):
-                    self.warnings.append(Sentence("{path} does not fit the signed entries", name))
+                    self.warnings.append(Sentence("{path} does not match the signed entries", name))
                 self.paths_read.add(name)
 
 

@@ -204,7 +204,7 @@ def _name_violations(names: list[str]) -> list[Violation]:
     unsafe = [f"{name[:120]!r} leads outside the tree" for name in ordered if is_unsafe_name(name)]
     folded = sorted(map(_folded, names))
     twice = sorted({name for name, after in pairwise(folded) if name == after})
-    texts = unsafe + [f"{name[:120]!r} stands twice" for name in twice]
+    texts = unsafe + [f"{name[:120]!r} occurs twice" for name in twice]
     return [violation("tree.name", text) for text in texts[:PROBLEMS_MAX]]
 
 
@@ -232,7 +232,7 @@ def _later_versions(names: list[str], rosters: list[Roster]) -> list[Violation]:
     versions = [path.version for path in _paths(names) if isinstance(path, RosterPath)]
     if max(versions, default=0) <= len(rosters):
         return []
-    text = Sentence("roster/{size}.json is missing, but later versions are there", len(rosters) + 1)
+    text = Sentence("roster/{size}.json is missing, although later versions are present", len(rosters) + 1)
     return [violation("roster.missing", text, file=f"roster/{len(rosters) + 1}.json")]
 
 

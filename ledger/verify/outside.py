@@ -32,7 +32,11 @@ def witnessed(audit: Audit, policy: Policy) -> Report:
     if policy.logs and not named:
         return with_problem(report, "log.unwitnessed", Sentence("the policy names no log of this ledger"))
     for name in sorted(named - agencies.keys()):
-        report = with_problem(report, "log.unwitnessed", Sentence("no roster here has {agency}", name))
+        report = with_problem(
+            report,
+            "log.unwitnessed",
+            Sentence("the policy names {agency}, which is in no version of the roster", name),
+        )
     demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
     problems, warnings = list(report.problems), list(report.warnings)
     witnesses = {}
@@ -45,7 +49,7 @@ def witnessed(audit: Audit, policy: Policy) -> Report:
             if names := _witnesses_of(log, policy):
                 witnesses[str(log.origin)] = names
         else:
-            warnings.append(Sentence("{origin}: no outside witness was demanded", log.origin))
+            warnings.append(Sentence("{origin}: no outside witness was required for this log", log.origin))
     report = replace(report, problems=tuple(problems), warnings=tuple(warnings), witnesses=witnesses)
     is_complete = len(witnesses) == len(demanded) and len(problems) == len(audit.report.problems)
     return replace(report, completed=report.completed | {"witnesses"}) if is_complete else report
@@ -62,7 +66,7 @@ def _witnesses_of(log: LogVerifier, policy: Policy) -> tuple[str, ...]:
 def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:
     listed = policy.logs.get(str(log.origin))
     if listed is not None and [listed.public_key] != log.log_keys():
-        yield violation("checkpoint.signature", Sentence("the policy has another key for this log"))
+        yield violation("checkpoint.signature", Sentence("the policy lists a different key for this log"))
     sizes = [parse_checkpoint(signed.text).size for signed in log.notes if has_quorum(policy, signed)]
     if (size := max(sizes, default=0)) < log.end:
         text = Sentence("outside witnesses have cosigned {size} of {end} entries", size, log.end)

@@ -37,7 +37,8 @@ def outdated_logs(
     problems = []
     for name in sorted(named_by.keys() & logs.keys()):
         text = Sentence(
-            "{origin} names keys of {agency} that these files lack: a later era or later entries are missing",
+            "{origin} refers to keys of {agency} that are not in these files: a later era or later entries "
+            "are missing",
             named_by[name],
             name,
         )

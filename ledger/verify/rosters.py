@@ -85,7 +85,10 @@ def unchecked_signatures(source: Source, rosters: Sequence[Roster]) -> Iterator[
         with suppress(LedgerError):  # `read_rosters` has read this file, and judged it
             signed = parse_note(read_file(source, RosterPath(roster.version, is_note=True)) or b"")
             if any(not _is_good(signed, line, known) for line in signed.lines):
-                yield Sentence("roster/{version}.note has a signature that does not count", roster.version)
+                yield Sentence(
+                    "roster/{version}.note has a signature that is invalid or made with an unknown key",
+                    roster.version,
+                )
 
 
 def _is_good(signed: Note, line: SignatureLine, known: Mapping[KeyName, NoteVerifier]) -> bool:
@@ -124,6 +127,6 @@ def _judge_roster(
         else:
             check_first(roster, signatures)
     except LedgerError as error:
-        text = Sentence("{name}.note does not sign {name}.json: {problem}", name, error)
+        text = Sentence("{name}.note does not have valid signatures for {name}.json: {problem}", name, error)
         return violation("roster.quorum", text, file=f"{name}.note")
     return roster

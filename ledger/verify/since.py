@@ -43,7 +43,9 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
     witnesses = witnesses_of(cards_of([*old.agencies, *new.agencies]).values()) | named(outside)
     for before, after in zip(old.rosters, new.rosters, strict=False):
         if before.hash != after.hash:
-            text = Sentence("the earlier dossier has another roster version {version}", before.version)
+            text = Sentence(
+                "roster version {version} differs from that in the earlier dossier", before.version
+            )
             return with_problem(report, "roster.chain", text)
     if len(new.rosters) < len(old.rosters):
         text = Sentence(
@@ -64,7 +66,8 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
             else:
                 warnings.append(
                     Sentence(
-                        "{origin}: entries of the earlier dossier that no longer count are missing here",
+                        "{origin}: this copy lacks some entries of the earlier dossier, but they are no "
+                        "longer part of the log",
                         log.origin,
                     )
                 )
@@ -99,7 +102,7 @@ def _removed_entries(earlier: AgencyVerifier, later: AgencyVerifier) -> list[Log
     if any(size >= end and log.root_at(end) == last.root_at(end) for log, size in later.counted()):
         return []
     count = sum(not later.has_entry(entry_id) for entry_id in filter(None, lasting_ids(earlier)))
-    text = Sentence("entries of the earlier dossier that no longer count: {number}", count)
+    text = Sentence("entries of the earlier dossier that are no longer part of the log: {number}", count)
     return problems_of(str(last.origin), [violation("log.shortened", text)] if count else [])
 
 
@@ -130,14 +133,15 @@ def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[t
         has_gone_on = later.log is not None and later.log.origin.era > head.era
         if has_gone_on or (proven and not any(_begins_with(log, branch.head) for branch in proven)):
             text = Sentence(
-                "the agency had signed {size} entries with root {root}, and has signed another history since",
+                "the agency had signed {size} entries with root {root}, and has since signed a different "
+                "history",
                 head.size,
                 head.root.hex(),
             )
             yield log, violation("log.rewritten", text)
         else:
             text = Sentence(
-                "the earlier dossier has {size} entries of this log, and this has fewer", head.size
+                "the earlier dossier has {size} entries of this log, but this copy has fewer", head.size
             )
             yield log, violation("log.missing", text)
 

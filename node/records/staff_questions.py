@@ -205,7 +205,9 @@ class StaffQuestions:
                 (
                     violation(
                         "entry.last_write_day",
-                        Sentence("the ledger ended on {day}", day_of(roster.last_write_day)),
+                        Sentence(
+                            "the ledger stopped accepting records after {day}", day_of(roster.last_write_day)
+                        ),
                     ),
                 )
             )

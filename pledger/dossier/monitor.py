@@ -169,7 +169,9 @@ class Monitor:
             if checkpoint not in found.confirmed:  # else one node lags, and the verifier judges the branches
                 yield Observation("alarm", "rewrite", text)
         for path, count in self._copy.removed().items():
-            text = Sentence("{agency}: entries that no longer count: {number}", path.name, count)
+            text = Sentence(
+                "{agency}: entries that are no longer part of the log: {number}", path.name, count
+            )
             yield Observation("alarm", "removed", Sentence("{text}; see {path}", text, path))
         if any((path := self._copy.path / RIVALS).glob("*")):
             text = Sentence("two different rosters of one version are validly signed")

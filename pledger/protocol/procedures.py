@@ -191,7 +191,7 @@ def check_receipt(
     """
     proof = parse_proof(receipt)
     if proof.extra is None:
-        raise Malformed("the receipt does not carry its leaf")
+        raise Malformed("the receipt does not contain the entry that it is for")
     leaf = parse_leaf(proof.extra)
     if leaf.header.entry_id != entry_id:
         raise VerificationError("the receipt is for another entry")

@@ -178,7 +178,7 @@ def test_a_value_that_holds_itself_is_malformed() -> None:
 def test_a_value_for_each_byte_is_malformed(filler: bytes) -> None:
     """Zeros and empty lists take many times their bytes in memory, so the parser stops early."""
     part = b"\xdc" + (4_000).to_bytes(2) + filler * 4_000
-    with pytest.raises(Malformed, match="values in so few bytes"):
+    with pytest.raises(Malformed, match="too many values for its length"):
         decode(b"\xdc" + (300).to_bytes(2) + part * 300)
 
 
@@ -215,7 +215,7 @@ def test_an_honest_value_full_of_lists_is_read() -> None:
 def test_longer_input_than_allowed_is_malformed() -> None:
     data = encode(bytes(100))
     assert decode(data, bytes_max=len(data)) == bytes(100)
-    with pytest.raises(Malformed, match="at most 101"):
+    with pytest.raises(Malformed, match="the limit is 101"):
         decode(data, bytes_max=101)
 
 

@@ -56,10 +56,10 @@ def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
 def test_sentences_within_sentences_are_said_in_russian() -> None:
     """A sentence that the catalogue lacks stays as it is."""
     wanted = Sentence("one of {words}", "2, 3")
-    problem = Sentence("{value} given; it must be {expected}{after}", "'6'", wanted, "")
+    problem = Sentence("{value} is not valid: it must be {expected}", "'6'", wanted)
     i18n.use("ru")
     assert translated(Sentence("{rule}: {detail}", "record.fields", problem)) == (
-        "record.fields: дано '6'; нужно: одно из 2, 3"
+        "record.fields: '6' не подходит; нужно: одно из 2, 3"
     )
     assert translated("nothing that anybody knows") == "nothing that anybody knows"
     assert say_label("results.csv row 12") == "results.csv строка 12"
@@ -87,16 +87,23 @@ def test_a_single_word_is_translated_by_its_context() -> None:
 
 def test_a_node_s_refusal_is_read_in_russian() -> None:
     """Sentence and values cross the network apart, beside the English text."""
-    detail = Sentence("the family declined; {kind} is not required by law", "contest_award")
+    detail = Sentence(
+        "the family has declined optional records, and {kind} is not required by law", "contest_award"
+    )
     reported = ReportedViolation(code="record.declined", detail=detail)
     sent = format_problem(
         ProblemDocument(status=403, code="record.declined", detail=detail, violations=(reported,))
     )
-    assert json.loads(sent.body)["detail"] == "the family declined; contest_award is not required by law"
+    assert (
+        json.loads(sent.body)["detail"]
+        == "the family has declined optional records, and contest_award is not required by law"
+    )
     heard = parse_problem(sent)
     i18n.use("ru")
     for text in (heard.detail, heard.violations[0].detail):
-        assert translated(text) == "семья отказалась; закон не требует записи contest_award"
+        assert (
+            translated(text) == "семья отказалась от необязательных записей, а contest_award закон не требует"
+        )
 
 
 @pytest.mark.parametrize(
@@ -214,8 +221,8 @@ def test_a_first_morning_is_in_russian(home: Path) -> None:
     assert "уже были в списке учеников и не изменены: 1" in again.stdout
     wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=<5>", "mark=5")
     assert "нет в списке учеников" in wrong.stderr
-    assert "дано '<5>'; знак < записать нельзя" in wrong.stderr
-    assert "нет такого поля у subject_result" in wrong.stderr
+    assert "'<5>' не подходит: знак < записать нельзя" in wrong.stderr
+    assert "у subject_result нет такого поля" in wrong.stderr
     assert "ошибка:" in wrong.stderr and "что делать:" in wrong.stderr
     for line in (*enrolled.stdout.splitlines(), *wrong.stderr.splitlines()):
         assert has_cyrillic(line), line
@@ -300,9 +307,11 @@ def test_a_mistyped_command_is_told_in_russian(words: tuple[str, ...]) -> None:
 
 def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[str]) -> None:
     i18n.use("ru")
-    late = Sentence("{name} {value} lies in the future", "date", "2027-01-01")
+    late = Sentence("{name} {value} is in the future", "date", "2027-01-01")
     output.fail(Refused((violation("record.date", late),)), as_json=False)
-    declined = Sentence("the family declined; {kind} is not required by law", "contest_award")
+    declined = Sentence(
+        "the family has declined optional records, and {kind} is not required by law", "contest_award"
+    )
     reported = ReportedViolation(code="record.declined", detail=declined)
     problem = ProblemDocument(status=403, code="record.declined", detail="x", violations=(reported,))
     output.fail(ProblemAnswer(problem), as_json=False)
@@ -313,6 +322,6 @@ def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[
     )
     shown = capsys.readouterr().err
     assert "record.date: date 2027-01-01 — в будущем" in shown
-    assert "семья отказалась" in shown and "нет уведомления семьи" in shown
+    assert "семья отказалась" in shown and "не внесено уведомление семьи" in shown
     for code in ("record.date", "record.declined", "record.notice"):
         assert f"   {code}: {in_language(texts()['rule'][code][1], 'ru')}\n" in shown

@@ -165,7 +165,7 @@ def agency_leaves() -> ChangedWorld:
     write(log)
     put(log, log.adopt(cards=dict.fromkeys(others)), by="system")
     write(log)
-    warning = "entries from index 4 on are ended by the roster"
+    warning = "entries from index 4 onwards are not part of it"
     return ChangedWorld(world, "sport", {5: ("adopt.version", *3 * ("adopt.cards",))}, (warning,), ended_at=4)
 
 
@@ -194,7 +194,7 @@ def root_changed() -> ChangedWorld:
     put(log, log.grant("friend"), by="root 2")
     write(log, by="friend")
     broken: dict[int, Rules] = {3: ("author.unknown",), 6: ("author.unknown",)}
-    warning = "entries from index 3 on are ended by the roster"
+    warning = "entries from index 3 onwards are not part of it"
     return ChangedWorld(world, "sport", broken, (warning,), ended_at=3)
 
 
@@ -258,8 +258,7 @@ def test_an_auditor_finds_at_every_size_what_the_replica_found(change: Callable[
         end = min(size, made.ended_at or size)
         assert found == {index: rules for index, rules in made.broken.items() if index < end}
         is_ended = any(
-            f"{made.log.origin}: entries from" in warning and "are ended" in warning
-            for warning in report.warnings
+            f"{made.log.origin}: the roster ends this log" in warning for warning in report.warnings
         )
         assert is_ended == (made.ended_at is not None and size > made.ended_at)
     for words in made.warnings:

@@ -203,4 +203,4 @@ def check_dossier(ledger: RunningNetwork, tmp_path: Path) -> None:
     ledger_id = ledger.agencies[OWNER].world.ledger_id.hex()
     said = pledger("verify", dossier, "--ledger", ledger_id, "--level", "certified")
     assert said.startswith("VERIFIED"), said
-    assert "a later era goes on" in said, said
+    assert "continues in a later era" in said, said

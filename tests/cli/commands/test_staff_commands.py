@@ -293,7 +293,7 @@ def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(enrolled: Compu
     [refused] = value["refused"]
     assert (refused["file"], refused["row"]) == ("results.csv", 3)
     assert "4" in refused["value"]
-    assert "other content" in refused["text"]
+    assert "different values" in refused["text"]
     assert value["recorded"] == 0
 
 

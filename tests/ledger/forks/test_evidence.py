@@ -194,7 +194,7 @@ def test_notes_of_another_key_accuse_nobody() -> None:
 
 def test_two_logs_are_no_fork() -> None:
     one, two = side(leaf_hashes(2, b"1")), side(leaf_hashes(2, b"2"), "test/district/2")
-    with pytest.raises(Malformed, match="not two histories"):
+    with pytest.raises(Malformed, match="belong to different logs"):
         prove(one, two)
 
 
@@ -222,7 +222,7 @@ def test_a_reader_that_lies_makes_no_evidence() -> None:
     """Hashes of another log under an honest note must not accuse the honest log."""
     honest = side(leaf_hashes(300))
     liar = SignedHistory(side(leaf_hashes(400)).note, MemoryTree(leaf_hashes(400, b"lie")))
-    with pytest.raises(VerificationError, match="do not lead"):
+    with pytest.raises(VerificationError, match="do not match the root"):
         prove(honest, liar)
 
 
@@ -346,12 +346,12 @@ def test_two_keys_that_signed_once_each_are_not_convicted() -> None:
     """Each era has its own log key, and evidence must convict a single key."""
     notes = sorted([signed(4, bytes([1]) * 32), signed(4, bytes([2]) * 32, by="log 2")])
     both = replace(suspects(), log_keys={LOG_KEY.public_key, key("log 2").public_key})
-    with pytest.raises(VerificationError, match="one log key"):
+    with pytest.raises(VerificationError, match="the same log key"):
         check_evidence(codec.encode([1, "size", *notes]), both)
 
 
 def test_a_piece_of_two_openings_with_one_log_key_is_refused() -> None:
     world, raws = openings(urls=())
     sides = sorted(evidence._opening_side(parse_leaf(raw)) for raw in raws)
-    with pytest.raises(VerificationError, match="one log key"):
+    with pytest.raises(VerificationError, match="the same log key"):
         check_evidence(codec.encode([1, "opening", *sides]), suspects(ledger_id=world.ledger_id))

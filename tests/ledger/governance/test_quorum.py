@@ -393,7 +393,7 @@ def test_a_missing_transition_is_named_by_the_verifier() -> None:
         log.kept = {"checkpoint.certified": log.kept["checkpoint.certified"]} | files
         report = judge(world, level="certified")
         [problem] = [problem for problem in report.problems if problem.log == "test/centre/1"]
-        assert "none under roster version 2" in problem.text
+        assert "the change to roster version 2" in problem.text
         assert len([warning for warning in report.warnings if "certified/2" in warning]) == warnings
     log.kept["certified/2"] = transition
     report = judge(world, level="certified")
@@ -431,7 +431,16 @@ def test_a_note_under_another_version_is_no_transition_whatever_its_file_is_call
     log.kept = {"certified/2": early, "checkpoint.certified": log.cosigned([*NEW, "centre"])}
     report = judge(world)
     assert {log.agency: log.certified_size for log in report.logs}["centre"] == 3
-    assert any("certified/2 is not the first certified" in warning for warning in report.warnings)
+    assert any("certified/2 is not a certified checkpoint" in warning for warning in report.warnings)
+
+
+def test_a_transition_file_gets_no_warning_if_an_earlier_checkpoint_is_the_transition() -> None:
+    world = replaced()
+    log = world.logs["centre"]
+    log.kept["checkpoint.certified"] = log.cosigned([*NEW, "centre", "sport", "port"])
+    write(log)
+    log.kept["certified/2"] = log.cosigned([*NEW, "centre"])
+    assert not [warning for warning in judge(world).warnings if "certified" in warning]
 
 
 def test_a_dossier_carries_what_certifies_its_logs(tmp_path: Path) -> None:

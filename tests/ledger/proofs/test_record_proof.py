@@ -143,7 +143,7 @@ def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
     foreign = World().logs["sport"].private(RECORDS)
     log.append(log.leaf(foreign))
     data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
-    with pytest.raises(VerificationError, match=r"record\.proof.*an entry of sport"):
+    with pytest.raises(VerificationError, match=r"record\.proof.*was signed for sport"):
         check(data, verifier(log))
 
 
@@ -186,7 +186,7 @@ def test_a_record_of_another_entry_is_not_made_into_a_proof() -> None:
 
 def test_a_receipt_without_its_leaf_is_not_made_into_a_proof() -> None:
     bare = replace(parse_proof(receipt(LOG, 2)), extra=None)
-    with pytest.raises(Malformed, match="leaf"):
+    with pytest.raises(Malformed, match="does not contain the entry"):
         make_record_proof(bare, RECORDS[0], BODIES.hashes)
 
 

@@ -447,9 +447,9 @@ def test_a_consent_is_in_force_on_its_days_until_it_is_withdrawn() -> None:
     anna = pupil()
     given = anna.take(consent(valid_until=TOMORROW))
     assert not consent_fault(anna.portfolio, given.hash, DAY + 1)
-    assert "valid from" in consent_fault(anna.portfolio, given.hash, DAY - 4)
-    assert "valid from" in consent_fault(anna.portfolio, given.hash, DAY + 2)
-    assert "no consent" in consent_fault(anna.portfolio, anna.take(record()).hash, DAY)
+    assert "valid only from" in consent_fault(anna.portfolio, given.hash, DAY - 4)
+    assert "valid only from" in consent_fault(anna.portfolio, given.hash, DAY + 2)
+    assert "no current consent" in consent_fault(anna.portfolio, anna.take(record()).hash, DAY)
     anna.take(consent_withdrawal(given))
     assert "withdrawn" in consent_fault(anna.portfolio, given.hash, DAY)
 

@@ -624,7 +624,8 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
         files = world.tree() | {"roster/2.json": second.raw, "roster/2.note": note}
         report = verify(MemorySource(files), world.ledger_id)
         assert report.verdict == expected
-        assert "test/sport/1: entries from index 1 on are ended by the roster" in report.warnings
+        ended = "test/sport/1: the roster ends this log, so entries from index 1 onwards are not part of it"
+        assert ended in report.warnings
 
 
 @pytest.mark.parametrize("is_false", [False, True])

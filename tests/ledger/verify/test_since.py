@@ -94,7 +94,7 @@ def test_all_that_was_added_is_named() -> None:
     }
     assert [change.text for change in log_changes(audited_counts(old), audited_counts(new))] == [
         "sport: new entries: 3",
-        "sport: new rights to write: 1",
+        "sport: new grants of the right to write: 1",
     ]
 
 

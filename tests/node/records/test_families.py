@@ -197,7 +197,9 @@ def test_the_system_key_writes_what_the_family_signed_and_nothing_else(
 
     assert act_fault(written(asked.signature), held) == ""
     assert "signature" in act_fault(written(SigningKey(seed("system")).sign(asked.raw)), held)
-    assert "does not say this" in act_fault(written(asked.signature, scope="recording"), held)
+    assert "does not match the family's signed request" in act_fault(
+        written(asked.signature, scope="recording"), held
+    )
 
 
 # Attacks.
@@ -213,18 +215,18 @@ def test_a_clerk_wipes_no_opened_key_away_to_print_another(school: School, paren
             school.enter(wiped, number=number)
     end_slip(school, own)
     assert parent.ask("see") == {"ended": 1, "stolen": 0}
-    with pytest.raises(Exception, match="a further slip needs a second"):
+    with pytest.raises(Exception, match="another slip must be confirmed by a second"):
         school.print_slip("anna", "clerk's")
 
 
 def test_an_opened_slip_binds_the_clerk_within_the_same_hour(school: School, parent: Parent) -> None:
     """The rule holds although the log does not have the family's key yet."""
-    with pytest.raises(Exception, match="a further slip needs a second"):
+    with pytest.raises(Exception, match="another slip must be confirmed by a second"):
         school.print_slip("anna", "clerk's")
     slip = record(KEY_KIND, number=0, printed=slip_key(parent.seed), **slip_fields(parent))
     for number, reason in enumerate(("misfiled", "court"), start=60):
         ended = record(KEY_KIND, number=number, supersedes=slip.hash, reason_code=reason)
-        with pytest.raises(Exception, match="no live record"):
+        with pytest.raises(Exception, match="no current record"):
             school.enter(ended, number=number)
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     assert parent.see()["key"]["is_open"] == 1
@@ -548,5 +550,5 @@ def test_no_clerk_makes_a_printed_slip_good_again(school: School, parent: Parent
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     fields = slip_fields(parent) | {"scope": "see_only"}
     again = record(KEY_KIND, number=120, printed=slip_key(parent.seed), **fields)
-    with pytest.raises(Exception, match="was on a slip before"):
+    with pytest.raises(Exception, match="has already been used for a slip"):
         school.enter(again, number=120)

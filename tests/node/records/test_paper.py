@@ -124,7 +124,7 @@ def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: Scho
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict)
     back = {"action": "withdraw", "arguments": {"record": no["record"]}}
-    assert "only this slip can take it back" in str(office.clerk.form(back))
+    assert "only that slip can withdraw it" in str(office.clerk.form(back))
     end_slip(school, key_record(school, parent))
     asked = office.clerk.form(back)
     assert not school.shows_marks()
@@ -175,7 +175,7 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
     assert [seen["fields"] for seen in anna.see()["records"] if seen["kind"] == "handover"] == [
         {"date": "2026-09-04"}
     ]
-    with pytest.raises(Exception, match="the pupil is of age"):
+    with pytest.raises(Exception, match="the pupil has come of age"):
         school.print_slip("anna", "mother again", scope="see_only")
     for hour in range(1, 5):
         office.later(hours=hour)
@@ -406,10 +406,10 @@ def test_the_system_key_writes_what_staff_signed_and_nothing_else(
 
     second = confirmed(office.deputy)
     assert fault(second) == "" and fault(None) == TAKES_TWO
-    assert "does not say this" in fault(second, BORIS[0].pseudonym)
-    assert "does not say this" in fault(second, recipient="south")
+    assert "does not match the request" in fault(second, BORIS[0].pseudonym)
+    assert "does not match the request" in fault(second, recipient="south")
     assert "ask a colleague" in fault(confirmed(office.clerk))
-    assert "something else" in fault(confirmed(office.deputy, b"1" * 32))
+    assert "a different request" in fault(confirmed(office.deputy, b"1" * 32))
     assert "within 7 days" in fault(confirmed(office.deputy, created_ms=NOW_MS + 8 * MS_PER_DAY))
     forged = replace(second, signature=SigningKey(seed("nobody")).sign(second.raw))
     assert "signature" in fault(forged)
@@ -538,13 +538,13 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
     """If the age was wrong, the staff must end the pupil's slip first."""
     anna = come_of_age(office)
     office.later(hours=1)
-    with pytest.raises(Exception, match="the pupil is of age"):
+    with pytest.raises(Exception, match="the pupil has come of age"):
         school.print_slip("anna", "mother")
     if is_opened:
         assert anna.open() == {"opened": ""}
     for scope in ("full", "see_only"):
         asked = office.clerk.ask("slip", **slip_of(seed(scope)[:16]), holder="guardian", scope=scope)
-        assert "the pupil is of age" in str(asked)
+        assert "the pupil has come of age" in str(asked)
     portfolio = school.node.records.requests.access.portfolio(portfolio_of("anna"))
     end_slip(school, next(filter(is_of_age, portfolio.live.values())))
     with pytest.raises(Exception, match="second member of staff"):
@@ -574,7 +574,7 @@ def test_a_form_stops_speaking_for_a_slip_when_it_is_opened(
         assert isinstance(office.both(asked), dict)
     opened(mother)
     if not is_confirmed:
-        assert "was opened" in str(office.both(asked))
+        assert "has been opened" in str(office.both(asked))
     for days in (1, 2, 8):
         office.later(days)
     assert not school.node.records.requests.access.journal.waiting()
@@ -667,7 +667,7 @@ def test_no_key_is_accepted_twice(
 
 def test_no_clerk_chooses_the_id_of_a_slip(school: School) -> None:
     mother = school.print_slip("anna", "mother")
-    with pytest.raises(Exception, match="takes its id from its key"):
+    with pytest.raises(Exception, match="id is derived from its key"):
         school.print_slip("anna", "clerk's", slip=mother.slip)
 
 

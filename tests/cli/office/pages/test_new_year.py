@@ -81,7 +81,7 @@ def test_each_leaver_is_signed_on_the_own_day(
     """The list is given to the ordinary import, which leads to the draft."""
     open_year(office, monkeypatch, "2025-06-10")
     office.get("import")
-    assert "lies in the future" not in office.press("Next", {"file": ("leavers.csv", LEAVERS.encode())})
+    assert "is in the future" not in office.press("Next", {"file": ("leavers.csv", LEAVERS.encode())})
     office.press("Add it to the draft of the new school year")
     office.press("Save the draft")
     open_year(office, monkeypatch, "2025-07-01")

@@ -50,7 +50,7 @@ def test_a_family_keeps_proofs_that_others_can_check(clerk: Clerk, tmp_path: Pat
     shown = tmp_path / "shown.json"
     clerk.type("prove", mark.hex()[:12], "-o", shown, "--for-family")
     assert "These files show no fault of" in clerk.type("verify", held, shown, *log).stdout
-    assert "whose record" in clerk.type("verify", held, proof, *log, code=2).stderr
+    assert "does not identify the pupil" in clerk.type("verify", held, proof, *log, code=2).stderr
 
 
 def test_objections_have_the_reasons_of_the_statutory_list() -> None:

@@ -327,7 +327,7 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
     school.lines([mark("M-001")])
     school.clerk.type("append", "subject_result", "--pupil", "M-002", *_typed(mark("M-002")))
     assert (
-        "withdraws none"
+        "cannot withdraw any"
         in school.feed.type("withdraw", school.name("M-001"), "--reason=court", "--yes", code=4).output
     )
     school.feed.type("correct", school.name("M-002"), "value=2", "--yes", code=4)  # it cannot read the record

@@ -59,7 +59,7 @@ def test_an_issuer_neither_reads_nor_changes_what_the_school_recorded(school: Cl
     told = office.type("correct", mark.hash.hex(), "value=3", "--yes", code=4).stderr
     assert "that this key may read" in told
     told = school.type("withdraw", exam.hash.hex(), "--reason", "court", "--yes", code=4).stderr
-    assert "only exams records and corrects this" in told
+    assert "only exams can write or correct this record" in told
     marks = office.file("marks.csv", RESULTS.replace("Алгебра", "География"))
     assert "record.scope" in office.type("import", marks, "--yes", code=4).stderr
 

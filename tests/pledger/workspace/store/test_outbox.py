@@ -433,7 +433,7 @@ def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender
     assert len(node.got) == 1
     [kept] = sender.outbox.entries()
     assert (kept.state, kept.entry_id) == ("refused", stored.entry_id)
-    assert "other content" in kept.reason
+    assert "different values" in kept.reason
     assert sender.send()[0].outcomes == () and sender.states() == ["refused"], "it does not go by itself"
 
 

@@ -88,7 +88,7 @@ def test_a_log_opened_by_another_root_key_is_refused() -> None:
     log = World(opened=False).logs[AGENCY]
     opening = log.entry([log.card(log_key=key("impostor").public_key), log.adopt()], by="registrar")
     log.append(log.leaf(opening))
-    with pytest.raises(VerificationError, match="no valid opening"):
+    with pytest.raises(VerificationError, match="no valid first entry"):
         read({**WORLD.tree(), **log.files()})
 
 
