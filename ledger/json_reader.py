@@ -32,7 +32,7 @@ _SHORT.maxstring = _SHORT.maxother = 60
 
 
 def shown(value: object) -> str:
-    """Return ``value`` as a text that is short enough for a line, with control characters escaped."""
+    """Return ``value`` for an error message: shortened to fit a line, with control characters escaped."""
     try:
         return _SHORT.repr(value)
     except (RecursionError, ValueError):  # the integer has more digits than Python prints
@@ -42,9 +42,9 @@ def shown(value: object) -> str:
 def parse_json(data: bytes, path: str) -> Json:
     """Return the value of JSON in UTF-8; ``path`` names the JSON in error messages.
 
-    Raise `Malformed` for JSON that different readers could understand differently: a key that stands twice in
-    an object, fractions, exponents, integers beyond 64 bits, unpaired surrogates, and values that lie in more
-    than `DEPTH_MAX` objects and lists.
+    Raise `Malformed` for JSON that different readers could understand differently: a key that occurs twice in
+    an object, fractions, exponents, integers beyond 64 bits, unpaired surrogates, and nesting deeper than
+    `DEPTH_MAX`.
     """
     try:
         value = json.loads(
@@ -160,13 +160,12 @@ def take_boolean(value: Json, path: str) -> bool:
 
 
 def _depth(value: Json) -> int:
-    """Return how many objects and lists lie within each other in ``value``: 1 for a list of numbers."""
+    """Return the nesting depth of objects and lists in ``value``: 1 for a list of numbers."""
     parts = value.values() if type(value) is dict else value
     return 1 + max(map(_depth, parts), default=0) if type(value) in (dict, list) else 0
 
 
 def _unique_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
-    """Return the members of an object as a dictionary; raise `Malformed` if a key stands twice."""
     value = dict(pairs)
     if len(value) != len(pairs):
         raise Malformed(
@@ -187,5 +186,4 @@ def _parse_integer(text: str) -> int:
 
 
 def _refuse_number(text: str) -> NoReturn:
-    """Raise `Malformed` for a number that is no integer of at most 64 bits."""
     raise Malformed("{text} is not an integer of at most 64 bits", shown(text))

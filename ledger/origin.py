@@ -19,8 +19,7 @@ NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,58}[a-z0-9])?")
 notes."""
 
 ERA_MAX = 9999
-"""Largest number of an era. A new era begins after a broken key or a fork, so four digits are enough for any
-agency."""
+"""Largest era number. A new era begins only after a fork or a compromised key, so four digits are enough."""
 
 ORIGINS_KEPT = 4096
 """Size of the cache of `parse_origin`: a thousand agencies with four eras each. Every note names an
@@ -66,7 +65,7 @@ def parse_origin(text: str) -> Origin:
 
 
 def is_era(text: str) -> bool:
-    """Return whether ``text`` numbers an era (a log's part between repairs): 1 to 9999, no leading zeros."""
+    """Return whether ``text`` is a valid era number: 1 to 9999, without leading zeros."""
     return _ERA.fullmatch(text) is not None
 
 

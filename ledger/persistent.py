@@ -15,7 +15,7 @@ Key = TypeVar("Key")
 Item = TypeVar("Item")
 
 STEP = 8
-"""Each layer of a `LayeredMap` is more than 8 times larger than the layer above: a million keys lie in at
+"""Each layer of a `LayeredMap` is more than 8 times larger than the layer above: a million keys fit in at
 most seven layers."""
 _GONE: Any = object()
 """Marks a deleted key."""
@@ -24,8 +24,8 @@ _GONE: Any = object()
 class LayeredMap(Mapping[Key, Item]):
     """An immutable mapping; `with_item`, `with_items` and `without` return a changed copy.
 
-    The items lie in layers of dictionaries. Each layer is more than `STEP` times larger than the layer above.
-    A layer that has grown too large is merged with the layer below.
+    The items are stored in layers of dictionaries. Each layer is more than `STEP` times larger than the layer
+    above. A layer that has grown too large is merged with the layer below.
     """
 
     __slots__ = ("_has_gone", "_layers")
@@ -100,7 +100,7 @@ BLOCK = 256
 class GrownList(Sequence[Item]):
     """An immutable sequence; `with_item` and `first` return a changed copy.
 
-    The items lie in blocks, and all versions share the full blocks.
+    The items are stored in blocks, and all versions share the full blocks.
     """
 
     __slots__ = ("_blocks",)

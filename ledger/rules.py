@@ -307,7 +307,7 @@ _TABLE: tuple[
     ),
     ("log.level", "log", MissingData, "bundle", "the log is not certified up to its end"),
     ("log.unwitnessed", "log", MissingData, "bundle", "outside witnesses have not cosigned the whole log"),
-    # a record whose content is in hand
+    # a record whose content is available
     ("record.form", "record", Malformed, "author", "the record is malformed"),
     (
         "record.root",
@@ -419,7 +419,7 @@ def violation(
 
 
 def in_order(violations: Iterable[Violation]) -> list[Violation]:
-    """Sort ``violations`` in the order of the table of rules; those of the same rule keep their order."""
+    """Sort ``violations`` in the order of the table of rules. The sort is stable."""
     return sorted(violations, key=lambda breach: _ORDER[breach.rule.name])
 
 

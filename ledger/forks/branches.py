@@ -1,4 +1,4 @@
-"""The branches of a log: which checkpoint contains which, and where two histories part.
+"""The branches of a log: which checkpoint contains which, and where two histories diverge.
 
 A *branch* is a sequence of leaves of an era, up to a signed checkpoint. A branch of a later era continues an
 earlier state, which the opening of the era keeps. So each branch has a *history*: the kept states of earlier
@@ -30,7 +30,7 @@ START = Head(1, 0, EMPTY_ROOT)
 
 
 class BranchReader(Protocol):
-    """Reads a branch of an era. Its leaves were checked: they give the root of a signed checkpoint."""
+    """Reads a branch of an era. Its leaves have been checked against the root of a signed checkpoint."""
 
     @property
     def head(self) -> Head:
@@ -53,14 +53,14 @@ class BranchReader(Protocol):
 
 @dataclass(frozen=True, slots=True, order=True)
 class Position:
-    """The place where two histories part: before leaf ``index`` of ``era``."""
+    """The point at which two histories diverge: before leaf ``index`` of ``era``."""
 
     era: int
     index: int
 
 
 class Branches:
-    """Some branches of a log. The methods compare their states by the roots."""
+    """A set of branches of one log, with methods that compare log states by their Merkle roots."""
 
     def __init__(self, branches: Iterable[BranchReader]) -> None:
         """Sort the branches of a forked log by era and size, and index them by their last state."""
@@ -96,8 +96,8 @@ class Branches:
     def history(self, head: Head) -> History:
         """Return the log states that lead to ``head``: the last kept state of each era, the oldest first.
 
-        An era is the part of a log between two repairs. Raise `MissingData` if a branch on the way is
-        missing.
+        Raise `MissingData` if a branch on the way is
+               missing.
         """
         history = [head]
         while head.era > 1:
@@ -161,7 +161,6 @@ class Branches:
         return is_known and head.era == closed.era and self.contains((closed,), head)
 
     def _leaf_hash(self, head: Head, index: int) -> bytes:
-        """Return the hash of leaf ``index`` in the state ``head``."""
         [leaf] = self._branch(head).leaves(index, index + 1)
         return leaf_hash(leaf)
 
@@ -174,26 +173,21 @@ class Branches:
         return bisect_left(sizes, True, key=lambda size: self._root(one, size) != self._root(two, size))
 
     def _branch(self, head: Head) -> BranchReader:
-        """Return the branch that contains the state ``head``; raise `MissingData` if it is missing."""
         branch = self.holding(head)
         if branch is None:
             raise MissingData("the first {size} entries of era {era} are missing", head.size, head.era)
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
-        """Return the Merkle root of the first ``size`` leaves of the log state ``own``."""
         return EMPTY_ROOT if not size else self._root_of(self._branch(own), size)
 
     def _with_min_size(self, era: int, size: int) -> Iterator[BranchReader]:
-        """Yield the branches with at least ``size`` leaves in an era (a log's part between two repairs)."""
         first, end = (
             bisect_left(self.all, at, key=_sort_key) for at in ((era, size, b""), (era + 1, 0, b""))
         )
         return map(self.all.__getitem__, range(first, end))
 
     def _root_of(self, branch: BranchReader, size: int) -> bytes:
-        """Return the root of the first ``size`` leaves of a branch; raise `MissingData` if it is not
-        known."""
         root = branch.head.root if size == branch.head.size else branch.root_at(size)
         if root is None:
             raise MissingData(
@@ -211,23 +205,18 @@ class _ShortenedBranch:
 
     @property
     def kept(self) -> Head | None:
-        """See `BranchReader.kept`."""
         return self.branch.kept
 
     def root_at(self, size: int) -> bytes | None:
-        """Return the branch's root at ``size``, or None beyond the shortened end."""
         return self.branch.root_at(size) if size <= self.head.size else None
 
     def leaves(self, start: int, end: int) -> Iterable[bytes]:
-        """See `BranchReader.leaves`."""
         return self.branch.leaves(start, end)
 
 
 def _sort_key(branch: BranchReader) -> tuple[int, int, bytes]:
-    """Return era, size and root of a branch, by which branches are sorted."""
     return branch.head.era, branch.head.size, branch.head.root
 
 
 def _era(head: Head) -> int:
-    """Return the era number of a log state, as a search key."""
     return head.era

@@ -55,14 +55,14 @@ from ledger.tlog.tiles import first_difference
 
 VERSION = 1
 EVIDENCE_OF_ERA_MAX = 64
-"""Pieces of evidence that are kept for an era. More pieces prove nothing new, and a thief of the key can sign
-for ever."""
+"""Most pieces of evidence that are kept for an era. More would prove nothing new, and whoever has stolen the
+key can sign any number of them."""
 
 Kind: TypeAlias = Literal["size", "leaf", "opening"]
 
 
 class History(Protocol):
-    """A history of an era: a signed checkpoint and the tree below."""
+    """One history of an era: a signed checkpoint, and the Merkle tree that it covers."""
 
     @property
     def note(self) -> bytes:
@@ -90,7 +90,7 @@ class Fork:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuspectKeys:
-    """The keys that evidence may convict: all log keys and root keys of the log that the caller knows."""
+    """The keys against which fork evidence is checked: all known log keys and root keys of the log."""
 
     ledger_id: bytes
     log_keys: Collection[bytes]
@@ -230,7 +230,6 @@ _Side: TypeAlias = tuple[bytes, History]
 
 
 def _sorted_by_size(first: _Side, second: _Side) -> tuple[_Side, _Side]:
-    """Return two pairs of signed checkpoint and history, the smaller checkpoint first."""
     is_ordered = _checkpoint(first[0]).size <= _checkpoint(second[0]).size
     return (first, second) if is_ordered else (second, first)
 
@@ -252,7 +251,6 @@ def _opening_side(leaf: Leaf) -> list[Any]:
 
 
 def _card_of(leaf: Leaf) -> Card:
-    """Return the card (the agency's keys) in an era's first leaf; raise `Malformed` if there is none."""
     records = map(parse_governance, leaf.entry.bodies)
     card = next((record for record in records if isinstance(record, Card)), None)
     if card is None:
@@ -261,7 +259,6 @@ def _card_of(leaf: Leaf) -> Card:
 
 
 def _encode_evidence(value: list[Any]) -> bytes:
-    """Encode a piece of fork evidence; raise `Malformed` if the result exceeds `EVIDENCE_BYTES_MAX`."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
         raise Malformed(
@@ -293,7 +290,6 @@ def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> 
 
 
 def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[bytes]) -> None:
-    """Raise `VerificationError` unless the same log key signed both checkpoints."""
     notes = [parse_note(raw) for raw in (one, two)]
     verifiers = (verifier_of(str(origin), key) for key in log_keys)
     if not any(all(is_signed(note, verifier) for note in notes) for verifier in verifiers):
@@ -323,7 +319,6 @@ def _check_leaves(value: list[Any], index: int) -> None:
 
 
 def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
-    """Parse one half of *leaf* evidence into leaf hash and inclusion proof; raise `Malformed` if invalid."""
     match side:
         case [bytes(leaf), list(path)] if _are_hashes([leaf, *path]):
             return leaf, path
@@ -346,12 +341,10 @@ def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
 
 
 def _are_hashes(values: list[Any]) -> bool:
-    """Return whether all values are hashes of 32 bytes."""
     return all(isinstance(value, bytes) and len(value) == HASH_BYTES for value in values)
 
 
 def _read_card(side: list[Any]) -> Card:
-    """Parse the agency's card from one half of *opening* evidence; raise `Malformed` if invalid."""
     match side:
         case [bytes(header), bytes(signature), bytes(body), int(), list(path)] if len(
             signature
@@ -412,9 +405,9 @@ def false_witnesses(
 
     ``branches`` are the branches of an era. An honest witness cosigns only one history of an era
     (``ledger.forks.witness_rule``). If a key has cosigned both sides of a fork, the agency is dishonest, or
-    uses the key on two machines. If both sides are certified, at least 2q - n agencies are convicted,
+    uses the key on two machines. If both sides are certified, at least 2q - n agencies are exposed,
     including the owner: two quorums have so many agencies in common. Checkpoints whose contradiction is not
-    known convict nobody.
+    known prove nothing.
     """
     cosigned: dict[KeyName, list[tuple[Checkpoint, Note, Branch]]] = {}
     for branch in branches:
@@ -442,7 +435,7 @@ def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tupl
 
 
 def accused_key(evidence: Sequence[bytes]) -> str:
-    """Return the accused key: "root key" if any evidence accuses the root key, else "log key"; "" without
-    evidence."""
+    """Return which key signed two histories: "root key" if any evidence shows that, else "log key"; "" if
+    there is no evidence."""
     kinds = {parse_evidence(piece).kind for piece in evidence}
     return "root key" if "opening" in kinds else "log key" if kinds else ""

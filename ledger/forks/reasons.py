@@ -13,4 +13,3 @@ REASON_TEXTS = {
     "invalid_tail": Sentence("the log ended with invalid entries"),
     "root_changed": Sentence("the root key was changed"),
 }
-"""The reasons for a repair, in words."""

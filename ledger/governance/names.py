@@ -15,14 +15,14 @@ TITLE_CHARS_MAX = 120
 """Longest title or town. The full names of Russian schools have about a hundred characters."""
 
 _WORD = r"[^\x00-\x20\x7f-\x9f\xad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]+"
-"""Has no character that is invisible, ends a line or turns the text around. They are listed, so that no
-verdict depends on the version of Unicode."""
+"""A word without characters that are invisible, end a line or reverse the text direction. They are listed
+explicitly, so that no verdict depends on the version of Unicode."""
 _TITLE = re.compile(f"{_WORD}(?: {_WORD})*")
 _TELEPHONE = re.compile(r"[0-9+(][0-9 ().-]{1,38}[0-9]")
 
 
 def check_title(text: str) -> None:
-    """Raise `Malformed` unless a text is fit to name an agency, a school or a town."""
+    """Raise `Malformed` unless a text is a valid name for an agency, a school or a town."""
     if len(text) > TITLE_CHARS_MAX or not _TITLE.fullmatch(text):
         raise Malformed(
             "{text} cannot be a name: write 1 to {most} visible characters in one line, with single spaces",

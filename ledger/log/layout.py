@@ -40,10 +40,10 @@ VERSIONS_MAX = 9999
 """Largest number of a roster version: a version each month lasts for eight centuries."""
 
 PIECES_MAX = 64
-"""Most pieces of evidence in an era, and most checkpoints without leaves."""
+"""Most files of fork evidence in an era, and most signed checkpoints whose leaves are missing."""
 EVIDENCE_BYTES_MAX = 4096
 """Largest piece of evidence: two paths of 2^40 leaves fit. Evidence is sent whenever nodes exchange their
-heads, and stands in every dossier."""
+heads, and is in every dossier."""
 
 WITNESSED_FILE = "checkpoint.witnessed"
 COSIGNED_FILES = ("checkpoint.certified", WITNESSED_FILE)
@@ -63,7 +63,7 @@ Progress = Callable[[str, int, int], None]
 
 
 class Source(Protocol):
-    """Reads files of a static tree. The tree may be incomplete."""
+    """Reads the published files of a ledger (its static tree). Some files may be missing."""
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return the bytes of the file ``path`` from ``offset`` on, or None if the file does not exist.
@@ -83,7 +83,7 @@ class BranchLister(Protocol):
     """A source that cannot list files, but knows the branches of each era: a node."""
 
     def branches(self, origin: Origin) -> list[str]:
-        """Return the names of a forked log's side branches; raise `LedgerError` without an answer."""
+        """Return the names of a forked log's side branches; raise `LedgerError` if the request fails."""
         ...
 
 
@@ -171,7 +171,6 @@ def bytes_max(path: RosterPath | LogPath) -> int:
 
 
 def _log_path(path: str, agency: str, era: str, branch: str, file: str) -> LogPath:
-    """Return the path of a log's file; raise `Malformed` if agency, era or file cannot have this name."""
     if not NAME.fullmatch(agency) or not is_era(era):
         raise Malformed("{path} does not contain a valid agency id and era", repr(path[:120]))
     is_whole = file in LOG_FILES or _TRANSITION.fullmatch(file) or (not branch and _PIECE.fullmatch(file))

@@ -35,7 +35,6 @@ class Leaf:
     hash: bytes = field(init=False)
 
     def __post_init__(self) -> None:
-        """Compute the leaf hash."""
         object.__setattr__(self, "hash", merkle.leaf_hash(self.raw))
 
     @property
@@ -45,7 +44,7 @@ class Leaf:
 
     @property
     def day(self) -> int:
-        """The day on which the entry was received, in days since 1970 (UTC). Grants are valid by this day."""
+        """The day on which the entry was received, in days since 1970 (UTC). A grant must cover it."""
         return self.received_hour // 24
 
 
@@ -89,7 +88,6 @@ def check_version(raw: bytes) -> None:
 
 
 def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
-    """Build a `Leaf`; raise `Malformed` for a wrong link length, hour or number of public records."""
     if len(prev) != 32 or hour > HOUR_MAX:
         raise Malformed("invalid log leaf: prev does not have 32 bytes, or received_hour is out of range")
     header, bodies = entry.header, entry.bodies
@@ -101,9 +99,9 @@ def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
 
 
 def own_violations(leaf: Leaf, *, is_signed: bool, index: int | None = None) -> list[Violation]:
-    """Return the rules that a leaf breaks by itself: a bad signature, or records that miss the signed root.
+    """Check a leaf in isolation, for a bad signature or records that do not match the signed root.
 
-    ``is_signed`` says whether the signature of the entry is valid. ``index`` is the place of the leaf, for
+    ``is_signed`` says whether the signature of the entry is valid. ``index`` is the position of the leaf, for
     the report.
     """
     violations = []

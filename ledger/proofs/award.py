@@ -1,6 +1,6 @@
-"""Checks that an award says what its record says, and that the record's agency signed the file.
+"""Checks that an award's text matches its record, and that the record's agency signed the file.
 
-The record proof inside an award shows only that some record is in a log. People read the text around it.
+The record proof inside an award shows only that some record is in a log, but people read the text around it.
 """
 
 from __future__ import annotations
@@ -30,10 +30,11 @@ def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
 
 
 def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequence[Roster]) -> None:
-    """Raise `VerificationError` unless a system key signed the award, and rosters have its other texts.
+    """Raise `VerificationError` unless the agency's node signed the award, and its issuer name and
+    explanation match a roster.
 
     ``system_keys`` are those of all cards of the record's agency. ``rosters`` are all versions, so an award
-    stays valid after the agency has changed its title, or the kind its explanation.
+    stays valid after the agency's title or the kind's explanation has changed.
     """
     found = parse_record_proof(signed.award.record_proof)
     agency, name = found.leaf.header.agency, found.shown.kind

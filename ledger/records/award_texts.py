@@ -23,7 +23,8 @@ _TYPES = {
 }
 """Kind of achievement to its ``achievementType`` in Open Badges 3.0. All other kinds are an ``Award``."""
 _NOT_DESCRIBED = ("org_id", "title", "result", "subject_title", "value")
-"""The school's code tells an outsider nothing, and the other fields are in the award's name."""
+"""Fields left out of the description: the school's code means nothing to an outsider, and the others are in
+the award's name."""
 _FIELDS: Mapping[str, tuple[str, str]] = {
     "category": ("{}", "{}"),
     "level": ("Level: {}", "Уровень: {}"),
@@ -93,7 +94,6 @@ def award_texts(kind: str, fields: Mapping[str, Any], language: str) -> AwardTex
     side = LANGUAGES.index(language)
 
     def words(name: str, value: object) -> str:
-        """Return the words for a code, or the value itself."""
         known = _WORDS.get((name, str(value)))
         return known[side] if known else str(value)
 

@@ -77,7 +77,7 @@ _PLAIN = re.compile(r"[^\s<>]{1,2000}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Award:
-    """All that differs between two awards. Times are like ``2026-12-21T00:00:00Z``."""
+    """The values that differ from one award to another. Times are like ``2026-12-21T00:00:00Z``."""
 
     ids: tuple[str, str, str]
     """Random URNs of the credential, of its subject, and of the achievement."""
@@ -144,7 +144,7 @@ def award_document(award: Award) -> Document:
 
 
 def proof_document(record_proof: bytes) -> Document:
-    """Wrap a record proof in JSON that says nothing else, and so needs no signature."""
+    """Wrap a record proof in a JSON-LD document. The document claims nothing else, so it is not signed."""
     return {"@context": [CONTEXT], "evidence": _evidence_of(record_proof)}
 
 
@@ -186,7 +186,7 @@ def issuer_document(issuer: str, keys: Iterable[bytes]) -> Document:
 
 
 def place_of(number: int) -> int:
-    """Return the index in a status list for one of its `LIST_PLACES`: a bit in the first half of a byte."""
+    """Return the bit index of award ``number`` in a status list. It is always in the first half of a byte."""
     return number // 4 * 8 + number % 4
 
 

@@ -1,14 +1,14 @@
-"""Checks the node's proof that records were destroyed rightly, before a keeper of copies destroys them too.
+"""Checks a node's proof that an erasure was legitimate, before a keeper destroys its own copies too.
 
-A proof names no destroyed record. It has the signed requests, and the keeper computes from its own copies
-which records they cover. There are two sorts of proofs:
+A *keeper* is anybody who has copies of the records, such as a staff workspace. A proof names no destroyed
+record. It has the signed requests, and the keeper computes from its own copies which records they cover.
+There are two sorts of proofs:
 
 - A family's erasure: the requests to erase, and all records of the family's keys. Each key leads by
   signatures to a slip that the keeper holds, or that two members of staff signed.
 - A record of the wrong child: the confirmation of a second member of staff. The keeper holds the withdrawal.
 
 A key belongs to staff if a registrar or the root key has signed its grant (``ledger.records.proven_grants``).
-
 The node could leave a slip out, so the keeper says which slips exist (`Knowledge`). The node could also
 conceal that a slip was opened, so a slip that nobody seems to have opened never expires here. No proof shows
 that a request was not taken back, or that a grant was not revoked: therefore the keeper waits `DAYS_HIDDEN`.
@@ -45,8 +45,8 @@ from ledger.schema.record_types import RecordSchema, check_fields, is_misfiled, 
 from ledger.schema.vocabulary import Scope
 
 DAYS_HIDDEN = 30
-"""Days for which a keeper hides a copy before it destroys the copy. In this time a family can notice that
-records are gone although it took its request back, and can tell the school."""
+"""Days for which a copy of an erased record is hidden before it is destroyed. This gives a family that
+withdrew its request time to notice the missing records and tell the school."""
 PROOF_ITEMS_MAX = 256
 """Most records, and most grants, in a proof. The check takes quadratic time."""
 _REQUEST_KIND = "request"
@@ -58,7 +58,7 @@ _Pairs = Annotated[tuple[tuple[bytes, bytes], ...], bounded(0, PROOF_ITEMS_MAX)]
 
 
 class ErasureProof(ListForm, frozen=True, kw_only=True):
-    """The signed requests on which the node destroyed some records of a portfolio."""
+    """The signed requests that justify a node's destruction of some records of a portfolio."""
 
     pseudonym: bytes
     records: _Pairs
@@ -70,7 +70,7 @@ class ErasureProof(ListForm, frozen=True, kw_only=True):
 
 
 class SlipEvent(ListForm, frozen=True, kw_only=True):
-    """A request of staff that a proof must not ignore: a further slip, the end of a slip, or an undo."""
+    """A staff request that a proof of erasure must account for: a new or ended slip, or a withdrawal."""
 
     pseudonym: bytes
     action: Literal["slip", "end_slip", "withdraw"]
@@ -81,17 +81,17 @@ class SlipEvent(ListForm, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StaffRight:
-    """A right of a staff key, whose grant was checked."""
+    """The scope and the period of a staff key's grant, after its signature was verified."""
 
     key: bytes
     scope: Scope
     days: range
-    """The days (since 1970) on which the right holds."""
+    """The days (since 1970) on which the right is valid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Copy:
-    """A record that the keeper holds, with the key that signed it and the time (milliseconds since 1970)."""
+    """A local copy of a record, with the key that signed it and the time of signing (ms since 1970)."""
 
     record: Record
     author: bytes
@@ -100,7 +100,7 @@ class Copy:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Knowledge:
-    """Everything that the keeper knows about a portfolio without the node."""
+    """What a workspace or node knows about a portfolio from its own copies, to check proofs of erasure."""
 
     ledger_id: bytes
     agency: str
@@ -114,7 +114,7 @@ class Knowledge:
 
 
 def slip_event(name: str, arguments: Mapping[str, codec.Value], time_ms: int) -> SlipEvent | None:
-    """Return the event that a keeper has to remember of a request of staff; None for other requests."""
+    """Return the `SlipEvent` to remember for a staff request; None if it cannot affect an erasure."""
     match name, arguments:
         case "slip", {"pseudonym": bytes(pseudonym), "scope": "full"}:
             action: Literal["slip", "end_slip", "withdraw"] = "slip"
@@ -137,9 +137,9 @@ def staff_requests(records: Iterable[Record]) -> Iterator[Envelope]:
 def proven_records(
     proof: ErasureProof, rights: Sequence[StaffRight], known: Knowledge, today: datetime.date
 ) -> set[bytes]:
-    """Return the hashes of the keeper's copies whose destruction a proof justifies on ``today``.
+    """Return the hashes of the local copies that a proof of erasure allows to be destroyed on ``today``.
 
-    ``rights`` are the checked grants of the proof. A proof that is malformed, forged or incomplete justifies
+    ``rights`` are the verified grants of the proof. A proof that is malformed, forged or incomplete allows
     nothing.
     """
     copies = {copy.record.hash: copy for copy in known.copies if copy.record.pseudonym == proof.pseudonym}
@@ -216,7 +216,8 @@ def _in_order(records: Iterable[Record], copies: Mapping[bytes, Copy]) -> list[R
 def _proven_erased(
     held: PortfolioRecords, known: Knowledge, copies: Mapping[bytes, Copy], today: datetime.date
 ) -> set[bytes]:
-    """Return the copies that every deciding slip has asked to erase, if the last deadline is over."""
+    """Return the copies that the holders of all slips with full rights asked to erase, once the last deadline
+    has passed."""
     records = [copy.record for copy in copies.values()]
     own = PortfolioRecords(
         record_schema=known.record_schema,
@@ -243,9 +244,9 @@ def _proven_erased(
 
 
 def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], known: Knowledge) -> bool:
-    """Return whether a request is newer than a record, and newer than the last undo for that record.
+    """Return whether a request to erase is newer than a record, and than the last undo for that record.
 
-    While a request holds, the node takes no new record of its kinds, except a withdrawal.
+    While a request is in force, the node accepts no new record of its kinds, except a withdrawal.
     """
     fact = copies.get(record.supersedes or b"") if is_withdrawal(record.fields) else None
     signed_ms = (fact or copies[record.hash]).signed_ms
@@ -255,7 +256,7 @@ def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], k
 def _is_complete(
     held: PortfolioRecords, acts: Sequence[Record], due: str, known: Knowledge, copies: Mapping[bytes, Copy]
 ) -> bool:
-    """Return whether a proof agrees with everything that staff did to slips up to the day ``due`` (ISO)."""
+    """Return whether a proof accounts for every slip that staff issued or ended by ``due`` (ISO day)."""
 
     def is_in_time(time_ms: int) -> bool:
         return day_of(min(time_ms, _YEAR_2100_MS) // MS_PER_DAY).isoformat() <= due

@@ -43,7 +43,8 @@ from ledger.sentence import Sentence
 OPEN_DOMAIN = b"pledger/open/v1\x00"
 """Prefix of the message that a new key signs, to prove that the family has it. The old key follows."""
 ACTS = ("objection", "restriction", "consent", "consent_withdrawal", "request")
-"""Kinds that only a family's request creates. A ``family_key`` is an act too if a family made the key."""
+"""Kinds of records that only a family's request can create, called *acts*. A ``family_key`` is an act too if
+a family made the key."""
 DAYS_TO_ERASE = 7
 """Days between a request to erase and the destruction. The family can withdraw the request meanwhile."""
 DAYS_TO_SHARE_MAX = 366
@@ -90,7 +91,7 @@ def act_of(asked: Envelope, held: PortfolioRecords) -> RequestedRecord | None:
 
 
 def act_request(asked: Envelope, held: PortfolioRecords) -> dict[str, Any]:
-    """Return the map that an act stores under ``request``: the signed request, and the id of its key's slip.
+    """Return the ``request`` field for a family's record: the signed request and the id of its slip.
 
     `act_of` must have accepted the request.
     """

@@ -7,8 +7,8 @@ page, its saved file, links, shares and the school's staff all follow `hidden_af
 - A result stays if it was logged before the leaving was, and is dated no later than the leaving.
 - A correction, of a result or of a leaving, counts as logged with its first version, and has its own date.
 - After ``graduated``, examination results stay too.
-- A leaving that was corrected or withdrawn still hides what was logged while it stood. So a school uncovers
-  nothing by taking a leaving back, and a mistyped date hides no earlier result for ever.
+- A leaving that was corrected or withdrawn still hides what was logged while it was in force. So a school
+  uncovers nothing by taking a leaving back, and a mistyped date hides no earlier result for ever.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _NEVER = "9999-12-31"
 
 
 class Logged(NamedTuple):
-    """Where a record stands in the log, and the day (ISO) of its leaf."""
+    """The position of a record in the log, and the day (ISO) on which it was received."""
 
     place: Place
     day: str
@@ -36,7 +36,7 @@ class Logged(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Leaving:
-    """A record that says, or once said, that the pupil has left."""
+    """A record that the pupil has left the school, which may since have been corrected or withdrawn."""
 
     date: str
     is_graduation: bool
@@ -58,9 +58,10 @@ class _Leaving:
 
 
 def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged]) -> set[bytes]:
-    """Return the hashes of the issuers' records that a leaving hides, and of the issuers' accesses.
+    """Return the hashes of the records of clubs and examination offices to hide because the pupil has left.
 
-    ``logged`` finds a record in the log. It is not called for a pupil who has never left.
+    The result includes the records of their accesses. ``logged`` finds a record in the log. It is not called
+    for a pupil who has never left.
     """
     leavings = list(_leavings(portfolio, logged))
     if not leavings:
@@ -117,6 +118,7 @@ def _is_plain_withdrawal(record: Record) -> bool:
     """Return whether a record withdraws another without destroying it.
 
     Only such a withdrawal is hidden with its result. A withdrawal as misfiled has to stay in the saved file,
-    or an older file that has the destroyed result would convict the node (`ledger.proofs.inventory`).
+    or an older file that has the destroyed result would seem to prove the node dishonest
+    (`ledger.proofs.inventory`).
     """
     return is_withdrawal(record.fields) and not is_misfiled(record.fields)

@@ -1,7 +1,7 @@
 """Judges the records of entries that the repair of a fork has moved or rejected (`ledger.forks.repair`).
 
 A moved record was made at its *first place*: in a branch that the author saw, and that is closed now. At the
-new place, other records may stand before. If a record breaks a rule only because of the move, nobody is at
+new place, other records may come before. If a record breaks a rule only because of the move, nobody is at
 fault: the record is **displaced**. A displaced record is shown, but is not live (`judge_moved`). Records that
 stop or limit something can take effect even if they are displaced or their entry was rejected
 (`_add_if_restricting`).
@@ -26,8 +26,8 @@ _STOPS = ("consent_withdrawal", "restriction", "objection", "request")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirstPlace:
-    """Where a record stood before a fork's repair moved it: the pupil's portfolio, the author and the day on
-    the abandoned branch."""
+    """The context of a record on its original branch, before a fork's repair moved it: the pupil's portfolio,
+    the author and the day."""
 
     portfolio: Portfolio
     author: RecordAuthor
@@ -75,7 +75,6 @@ def is_displaced(found: list[Violation]) -> bool:
 
 
 def _as_displaced(breach: Violation) -> Violation:
-    """Convert a violation that only a move between branches caused into ``record.displaced``."""
     text = Sentence(
         "the record was valid until the repair of a fork moved it; now it breaks a rule: {value}", breach
     )

@@ -54,17 +54,17 @@ use a form that is found years later."""
 DAYS_TO_CONFIRM = 7
 """Days in which the second member of staff can confirm a request: a week at school."""
 CLOCKS_APART_MS = 10 * 60 * 1000
-"""Most by which the clocks of two signers differ: a node accepts each within five minutes of its own."""
+"""Largest difference between the clocks of two signers: a node allows each five minutes from its own."""
 NUMBER_DIGITS = 8
-"""Number of hex digits of a request's id that one member of staff tells the other."""
+"""Number of hex digits of a request's id that one member of staff gives the colleague who confirms it."""
 TAKES_TWO = Sentence("a second member of staff must confirm this")
 _REASONS = ("decision_changed", "court")
-"""Reasons for which staff can end a slip. "Misfiled" is no such reason, because the content of misfiled
+"""Reasons for which staff can end a slip. "Misfiled" is not among them, because the content of misfiled
 records is destroyed."""
 
 
 def request_fault(record: Record, held: PortfolioRecords) -> str:
-    """Return why the signed request attached to a record does not justify the record (false signature,
+    """Return why the signed request attached to a record does not justify the record (bad signature,
     different content, used before, unconfirmed); "" if the request is good.
 
     The request can be a family's or that of staff. `TAKES_TWO` is returned only if nothing else is wrong.
@@ -140,8 +140,8 @@ def scan_of(record: Record) -> bytes | None:
 def is_backdated(second: Envelope, first: Envelope) -> bool:
     """Return whether a confirmation is dated before the request that it confirms.
 
-    A node checks the time of each request that it gets at first hand. So only those who get a confirmation
-    later have to ask.
+    A node checks the time of each request that it receives directly, so only callers that receive a
+    confirmation later need this check.
     """
     return second.created_ms < first.created_ms - CLOCKS_APART_MS
 

@@ -1,4 +1,4 @@
-"""Checks the grants that a node shows by their signatures alone, without the log.
+"""Verifies the grants that a node presents by their signatures alone, without the log.
 
 A registrar or the root key signs a grant, and the node has neither key. So a node can conceal that a grant
 was revoked, but cannot invent a member of staff.
@@ -26,7 +26,7 @@ def proven_rights(
 def rights_among(
     grants: Iterable[tuple[bytes, bytes]], ledger_id: bytes, agency: str, grantors: Set[bytes]
 ) -> list[StaffRight]:
-    """Return the rights that ``grantors`` have signed. Each grant is a leaf, and the opening of a scope."""
+    """Return the staff rights in the grants, as (leaf, encoded scope), that ``grantors`` signed."""
     rights = list[StaffRight]()
     for raw, opening in grants:
         try:

@@ -105,9 +105,9 @@ def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES
 
 @dataclass(frozen=True, kw_only=True)
 class PortfolioRecords:
-    """The records of a portfolio that decide about the family's requests and rights.
+    """An indexed view of a portfolio's records, for questions about the family's keys, requests and rights.
 
-    Callers ask about each record or each request in turn. So whatever needs all records is computed once.
+    Callers ask about each record or request in turn, so every result that needs all records is cached.
     """
 
     record_schema: RecordSchema
@@ -117,7 +117,7 @@ class PortfolioRecords:
     stolen: frozenset[bytes] = frozenset()
     """Hashes of slips and paper forms that were entered with a stolen staff key."""
     original: PortfolioRecords | None = None
-    """In `including_ended`: the records of which this is a copy."""
+    """Set on the copy that `including_ended` returns: the view that was copied."""
 
     @cached_property
     def known(self) -> Mapping[bytes, Record]:
@@ -279,10 +279,10 @@ class PortfolioRecords:
         return any(record.request is not None and record.request.get("raw") == asked.raw for record in others)
 
     def asker_of(self, act: Record) -> str:
-        """Return the id of the slip whose voice the record ``act`` is, or `PAPER`.
+        """Return the id of the slip for which the family's decision ``act`` counts, or `PAPER` for none.
 
-        Nothing proves who has signed a form. So a form is the voice of the slip that it names only until
-        somebody opens this slip. From then on only the slip's key speaks for the slip.
+        Nothing proves who has signed a paper form. So a form counts for the slip that it names only until
+        somebody opens this slip. From then on only requests signed with the slip's key count for the slip.
         """
         slip = named_slip(act)
         is_form = envelope_of(act).name == PAPER
@@ -311,14 +311,14 @@ def slip_of(key: Record) -> str:
 def named_slip(act: Record) -> str:
     """Return the id of the slip whose key signed the request in a record, or which the staff's request names.
 
-    Returns "" if there is none. `PortfolioRecords.asker_of` decides whether the act is this slip's voice.
+    Returns "" if there is none. `PortfolioRecords.asker_of` decides whether the record counts for this slip.
     """
     slip = (act.request or {}).get("slip") or envelope_of(act).arguments.get("slip")
     return slip if type(slip) is str else ""
 
 
 def slip_number(slip: str) -> str:
-    """Return the number that is printed on the slip with this id; "" for no id. The number decides nothing.
+    """Return the number that is printed on the slip with this id; "" for no id. It is only a label.
 
     The number is the id's first four bytes in decimal, because parents read it out on the telephone.
     """
@@ -351,7 +351,6 @@ def second_of(record: Record) -> Envelope | None:
 
 
 def _envelope(value: object) -> Envelope:
-    """Parse a signed request from the stored map ``{raw, signature}``; raise `Malformed` if invalid."""
     match value:
         case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second", "slip"}:
             return parse_envelope(raw, signature)

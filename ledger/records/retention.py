@@ -1,7 +1,7 @@
-"""Computes the last day on which a record is kept, when roster versions change its retention.
+"""Computes the last day on which a record is kept, when roster versions change its retention period.
 
-A longer retention holds at once. A shorter retention holds only `NOTICE_DAYS` after the keeper of the record
-first saw it, so that families can save their records and agencies can correct a mistake. Each node and each
+A longer period applies at once. A shorter period applies only `NOTICE_DAYS` after the node or workspace first
+saw it, so that families can save their records and agencies can correct a mistake. Each node and each
 workspace counts from its own day: a date in the roster would be chosen by those who sign the roster.
 
 All days are days since 1970.
@@ -18,13 +18,13 @@ from ledger.records.record import Record
 from ledger.schema.record_types import Kind, RecordSchema, applied_kind, kept_until
 
 NOTICE_DAYS = 30
-"""Days between the first sight of a shorter retention and its effect: enough for a family to save its
-records, and for the agencies to sign another roster."""
+"""Days before a shorter retention period takes effect, counted from when it is first seen: enough for a
+family to save its records, and for the agencies to sign another roster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeenSchema:
-    """The record schema of a roster version, and the day on which the keeper first saw that version."""
+    """The record schema of a roster version, and the day on which this node or workspace first saw it."""
 
     record_schema: RecordSchema
     first_seen_day: int
@@ -58,9 +58,9 @@ def schemas_in_force(versions: Sequence[SeenSchema], day: int) -> list[RecordSch
 
 
 def announced_shortenings(versions: Sequence[SeenSchema], day: int) -> list[tuple[Shortening, int]]:
-    """Return each shorter retention that is not in effect on ``day``, with the last day before its effect.
+    """Return each shortening of retention that is pending on ``day``, with the old period's last day.
 
-    A shortening that a later version has taken back is left out.
+    A change that a later version has reversed is left out.
     """
     announced = dict[Shortening, int]()
     for record_schema, end in _with_ends(versions):
@@ -70,9 +70,9 @@ def announced_shortenings(versions: Sequence[SeenSchema], day: int) -> list[tupl
 
 
 def shortenings(before: RecordSchema, after: RecordSchema) -> list[Shortening]:
-    """Return each change from ``before`` to ``after`` that makes the last day of some record earlier.
+    """Return each change from ``before`` to ``after`` that shortens the retention period of some record.
 
-    Besides a smaller number of months, this can be a variant that is new, gone, or has other records.
+    Besides a smaller number of months, this can be a variant that is added, removed, or covers other records.
     """
     found = set[Shortening]()
     for name in before.kinds.keys() & after.kinds.keys():

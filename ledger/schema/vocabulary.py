@@ -48,7 +48,7 @@ FAMILY_ROLES = ("guardian", "pupil")
 """Both roles read every kind, so that no official sees more than the family."""
 
 FEED = "feed"
-"""Role of a key with which a program signs what the school's own journal says. No person watches it."""
+"""Role of a key with which a program imports records from the school's own system, unattended."""
 
 ROLES = (
     "class_teacher",
@@ -65,7 +65,7 @@ ROLES = (
 
 
 BASES = ("law", "notice")
-"""``law``: always allowed. ``notice``: unless the family declined."""
+"""Legal bases for a kind of record. ``law``: always allowed. ``notice``: unless the family declined."""
 
 MISFILED = "misfiled"
 """Reason for a record of the wrong child: its content is destroyed when a colleague confirms the
@@ -97,7 +97,7 @@ FORBIDDEN_WORDS = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class About:
-    """How families and outsiders know a school or issuer. `ledger.governance.names` checks the texts."""
+    """The public name, town and telephone of a school or issuer. `ledger.governance.names` checks them."""
 
     title: str
     town: str = ""
@@ -185,7 +185,6 @@ def take_readers(value: Json, path: str, roles: Sequence[str], purposes: Sequenc
 
 
 def _take_pairs(value: Json, path: str, roles: Sequence[str], purposes: Sequence[str]) -> Pairs:
-    """Parse a JSON list of different [role, purpose] pairs; raise `Malformed` for unknown words."""
     pairs = []
     for index, pair in enumerate(take_distinct(value, path)):
         place = f"{path}[{index}]"

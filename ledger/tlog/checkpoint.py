@@ -46,7 +46,6 @@ class Checkpoint:
     extensions: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
-        """Raise `Malformed` for an empty or broken line, a size out of range, or a root of wrong length."""
         if not all(line and "\n" not in line for line in (self.origin, *self.extensions)):
             raise Malformed("a checkpoint's origin and extensions must each be one non-empty line")
         if not 0 <= self.size <= SIZE_MAX:
@@ -87,9 +86,9 @@ def sign_checkpoint(checkpoint: Checkpoint, signer: Signer) -> bytes:
 def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, Note]:
     """Check the log's signature on a checkpoint; return the checkpoint, and the note with all signatures.
 
-    ``data`` is the signed note, ``verifier`` the log's key. Raise `Malformed` if ``data`` is no checkpoint.
-    Raise `VerificationError` if the log's signature is missing or bad, or if the origin is not the name of
-    the key.
+    ``data`` is the signed note, ``verifier`` the log's key. Raise `Malformed` if ``data`` is not a
+    checkpoint. Raise `VerificationError` if the log's signature is missing or bad, or if the origin is not
+    the name of the key.
     """
     note = parse_note(data)
     checkpoint = parse_checkpoint(note.text)
@@ -104,7 +103,7 @@ def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, No
 
 
 def parse_size(text: str) -> int:
-    """Return the number that a decimal text states; raise `Malformed` above 2^63-1.
+    """Parse a decimal number; raise `Malformed` above 2^63-1.
 
     Also refuse leading zeros, signs, spaces and digits that are not ASCII: each number has exactly one text.
     """

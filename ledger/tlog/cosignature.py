@@ -42,7 +42,7 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
     """Cosign a checkpoint, and return the signature line without its newline.
 
     ``name`` is the name of the witness key, ``timestamp`` is in seconds since 1970. Raise `Malformed` if the
-    text is no checkpoint.
+    text is not a checkpoint.
     """
     parse_checkpoint(checkpoint_text)
     verifier = verifier_of(name, signer.public_key, TYPE_COSIGNATURE)
@@ -56,8 +56,8 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
 def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteVerifier) -> int:
     """Check a cosignature, and return the time of signing in seconds since 1970.
 
-    Raise `VerificationError` if ``line`` is no good cosignature of the checkpoint by ``verifier``. Raise
-    `Malformed` if the text is no checkpoint, or if ``verifier`` is not the key of a witness. The caller
+    Raise `VerificationError` if ``line`` is not a valid cosignature of the checkpoint by ``verifier``. Raise
+    `Malformed` if the text is not a checkpoint, or if ``verifier`` is not the key of a witness. The caller
     judges whether the time is plausible.
     """
     parse_checkpoint(checkpoint_text)
@@ -101,9 +101,7 @@ def cosigners(note: Note, witnesses: Mapping[KeyName, NoteVerifier]) -> dict[Key
 
 
 _is_signature = lru_cache(maxsize=CHECKED_KEPT)(is_signature)
-"""`is_signature` with a cache: a signature that is good stays good, and a bad signature stays bad."""
 
 
 def _message(checkpoint_text: str, timestamp: int) -> bytes:
-    """Return the bytes that a witness signs."""
     return f"cosignature/v1\ntime {timestamp}\n{checkpoint_text}".encode()

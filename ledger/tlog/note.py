@@ -49,8 +49,7 @@ VKEY_CHARACTERS_MAX = 1_024
 KEY_ID_BYTES = 4
 
 VERIFIERS_KEPT = 4096
-"""Size of the cache of `verifier_of`: log keys and witness keys of a thousand agencies, twice. Every note
-needs some."""
+"""Size of the cache of `verifier_of`: twice the log keys and witness keys of a thousand agencies."""
 
 TYPE_ED25519 = 1
 """An Ed25519 signature over the text of the note."""
@@ -78,7 +77,6 @@ class NoteVerifier:
     key_id: bytes = field(init=False)
 
     def __post_init__(self) -> None:
-        """Check name, type and length of the key, and compute the key id."""
         check_name(self.name)
         if self.type not in (TYPE_ED25519, TYPE_COSIGNATURE):
             raise Malformed(
@@ -109,7 +107,7 @@ class SignatureLine:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """A note as read. Do not trust ``text`` before `check_note` has checked the signatures."""
+    """A parsed note. Do not trust ``text`` before `check_note` has checked the signatures."""
 
     text: str
     lines: tuple[SignatureLine, ...]
@@ -128,7 +126,7 @@ def format_vkey(verifier: NoteVerifier) -> str:
 
 
 def parse_vkey(vkey: str) -> NoteVerifier:
-    """Return the verifier key that ``vkey`` states; raise `Malformed` unless all parts of the text agree."""
+    """Parse a verifier key; raise `Malformed` if it is invalid, or if its key id does not match the key."""
     name, key_id, encoded = _key_parts(vkey)
     key = decode_base64(encoded)
     verifier = NoteVerifier(name=name, type=key[0] if key else 0, public_key=key[1:])
@@ -162,7 +160,7 @@ def format_line(line: SignatureLine) -> str:
 
 
 def parse_line(text: str) -> SignatureLine:
-    """Return the signature line that ``text`` states; ``text`` has no newline at the end."""
+    """Parse a signature line, given without its newline; raise `Malformed` if it is invalid."""
     return _parse_short_line(text) if len(text) <= _CACHED_LINE_CHARS else _parse_line(text)
 
 
@@ -200,7 +198,7 @@ def format_note(text: str, lines: Iterable[str]) -> bytes:
 
 
 def parse_note(data: bytes) -> Note:
-    """Return the note in ``data``, with unchecked signatures; raise `Malformed` if ``data`` is no note."""
+    """Return the note in ``data``, with unchecked signatures; raise `Malformed` if ``data`` is not a note."""
     if len(data) > NOTE_BYTES_MAX:
         raise Malformed(
             "the signed note is too large: {size} bytes, the limit is {most}", len(data), NOTE_BYTES_MAX

@@ -8,7 +8,7 @@
     quorum <name>|none
 
 ``#`` begins a comment. A name is defined before a group or quorum uses the name, and is a member of at most
-one group. There is exactly one quorum line. No key stands twice.
+one group. There is exactly one quorum line. No key occurs twice.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ class _PolicyParser:
         self.urls: dict[str, str] = {}
         self.quorum: str | None = None
         self._keys: set[bytes | KeyName] = set()
-        """All keys of the policy, both as bytes and as (name, key id): neither may stand twice."""
+        """All keys of the policy, both as bytes and as (name, key id): neither may occur twice."""
         self._free: set[str] = set()
         """Names of witnesses and groups that are not yet a member of a group."""
 
@@ -135,7 +135,6 @@ class _PolicyParser:
                 )
 
     def _new_key(self, vkey: str) -> NoteVerifier:
-        """Return the verifier key of a line; raise `Malformed` if the policy has the key or log already."""
         verifier = parse_vkey(vkey)
         both: set[bytes | KeyName] = {verifier.public_key, (verifier.name, verifier.key_id)}
         if both & self._keys or verifier.name in self.logs:
@@ -144,13 +143,11 @@ class _PolicyParser:
         return verifier
 
     def _define(self, name: str) -> None:
-        """Define the name of a witness or group; raise `Malformed` if the name is taken."""
         if name == NO_QUORUM or name in self.witnesses or name in self.groups:
             raise Malformed("{name} is defined already", name)
         self._free.add(name)
 
     def _take_members(self, members: list[str]) -> None:
-        """Make names members of a group; raise `Malformed` if a name is unknown or a member already."""
         for member in members:
             if member not in self._free:
                 raise Malformed("{member} is not defined, or is already a member of a group", member)

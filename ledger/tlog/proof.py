@@ -35,7 +35,7 @@ numbers."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TlogProof:
-    """A proof as read. The form is checked, but not the signature of the checkpoint, nor the hashes."""
+    """A parsed proof. Its form is checked, but not its hashes or the signature of its checkpoint."""
 
     extra: bytes | None
     index: int
@@ -43,7 +43,6 @@ class TlogProof:
     checkpoint: bytes
 
     def __post_init__(self) -> None:
-        """Raise `Malformed` if a part of the proof exceeds its limit, or the checkpoint has a wrong form."""
         if self.extra is not None and not 1 <= len(self.extra) <= EXTRA_BYTES_MAX:
             raise Malformed(
                 "a proof's extra data must have 1 to {most} bytes, or be left out", EXTRA_BYTES_MAX

@@ -43,7 +43,6 @@ class Tile:
     width: int = TILE_WIDTH
 
     def __post_init__(self) -> None:
-        """Raise `Malformed` if level, index or width is out of range."""
         if self.level is not None and not 0 <= self.level <= LEVEL_MAX:
             raise Malformed("a tile's level must be from 0 to {most}, got {level}", LEVEL_MAX, self.level)
         if not 0 <= self.index <= INDEX_MAX or not 1 <= self.width <= TILE_WIDTH:
@@ -126,7 +125,7 @@ class TileBuilder:
         return full
 
     def partial_tiles(self) -> Iterator[tuple[Tile, bytes]]:
-        """Yield the partial tiles of the tree as it stands, with their bytes."""
+        """Yield the partial tiles of the tree at its current size, with their bytes."""
         for level, nodes in sorted(self._open.items()):
             index = self._size >> LEVEL_BITS * (level + 1)
             yield Tile(level=level, index=index, width=len(nodes)), b"".join(nodes)
@@ -218,12 +217,10 @@ def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes,
 
 
 def _equal_prefix(left: list[bytes], right: list[bytes]) -> int:
-    """Return how many hashes at the beginning of the two lists are equal."""
     pairs = zip(left, right, strict=True)
     return next((at for at, (ours, theirs) in enumerate(pairs) if ours != theirs), len(left))
 
 
 def _check_width(width: int) -> None:
-    """Raise `Malformed` unless ``width`` is 1 to 256."""
     if not 1 <= width <= TILE_WIDTH:
         raise Malformed("a tile's width must be from 1 to {most}, got {width}", TILE_WIDTH, width)

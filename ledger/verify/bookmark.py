@@ -16,7 +16,7 @@ from ledger.tlog.merkle import CompactRange
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bookmark:
-    """A `ChainState` after the last moved entry of its era, in which nothing is undecided."""
+    """A serialisable snapshot of a `ChainState` that has no repair in progress and no missing roster."""
 
     origin: Origin
     size: int
@@ -41,7 +41,7 @@ def bookmark_of(state: ChainState) -> Bookmark:
 
 
 def state_at(bookmark: Bookmark, rosters: Sequence[Roster]) -> ChainState:
-    """Return a state that judges the next leaves as the bookmarked state does. Nothing is checked again."""
+    """Restore a log's state from a bookmark, without checking the earlier leaves again."""
     authority = Authority(origin=bookmark.origin, rosters={roster.hash: roster for roster in rosters})
     for place, author, body in bookmark.records:
         authority = authorization.apply(authority, parse_governance(body), body, author, place)
@@ -56,12 +56,13 @@ def state_at(bookmark: Bookmark, rosters: Sequence[Roster]) -> ChainState:
 
 
 def is_era_ended(origin: Origin, rosters: Sequence[Roster]) -> bool:
-    """Return whether a roster has ended this era, so that new leaves may not count."""
+    """Return whether a roster has ended this era, so that new leaves might not belong to the log."""
     return any(origin.era < end.next_era for end in members_of(rosters)[origin.agency].final_heads.values())
 
 
 def _records_in_force(authority: Authority) -> Iterator[tuple[Place, bytes, Governance]]:
-    """Yield the records by kind, in the order of the kinds within an entry. Some authors do not matter."""
+    """Yield place, author and record, in the order in which kinds take effect within an entry. The author is
+    empty where no rule needs it."""
     yield from ((placed.place, b"", placed.adopt) for placed in authority.adopts)
     yield from ((placed.place, placed.author, placed.card) for placed in authority.cards)
     for grants in authority.grants.values():

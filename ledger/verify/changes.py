@@ -19,7 +19,7 @@ _VALUE_CHARS = 200
 
 @dataclass(frozen=True, slots=True)
 class LedgerChange:
-    """Something that was added or changed."""
+    """One addition or change to a ledger, with a code for programs and a text for people."""
 
     code: str
     """entries, era, grants, revocations, card, agency, kind, reader, or roster for any other difference."""
@@ -28,7 +28,7 @@ class LedgerChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogCounts:
-    """The era of an agency's log, and the numbers of things in it, with those that earlier eras have kept."""
+    """The current era of an agency's log, and its totals over all eras."""
 
     era: int = 1
     entries: int = 0
@@ -59,7 +59,7 @@ def audited_counts(audit: Audit) -> dict[str, LogCounts]:
 
 
 def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts]) -> Iterator[LedgerChange]:
-    """Yield what each agency's log has gained."""
+    """Yield the changes in each agency's log: a new era, and new entries, grants, revocations and cards."""
     for agency, new in after.items():
         old = before.get(agency, LogCounts())
         if new.era > old.era:
@@ -82,7 +82,7 @@ def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts])
 
 
 def roster_changes(rosters: Sequence[Roster], known: int) -> Iterator[LedgerChange]:
-    """Yield the changes in each roster version after the first ``known``: in words, then value by value."""
+    """Yield the changes in each roster version after the first ``known``: a summary, then each value."""
     for before, after in pairwise(rosters[max(known, 1) - 1 :]):
         changes = [*_member_changes(before, after), *_schema_changes(before, after)]
         for found in differences(before, after):

@@ -1,4 +1,4 @@
-"""Compares the files that follow from a branch's leaves with these leaves: hash tiles, old bundles, the vkey.
+"""Checks the files that are derived from a branch's leaves: hash tiles, old bundles and the vkey.
 
 This verifier needs none of them, but other tools rely on them. A file may be absent. A published tree also
 keeps partial tiles and bundles of earlier sizes; a wrong one gets a warning, since no checkpoint needs it.
@@ -23,7 +23,7 @@ from ledger.verify.report import PROBLEMS_MAX
 class DerivedFiles:
     """Checks the derived files of a branch while its leaves are read.
 
-    The results count only if the leaves turn out to be signed: otherwise the leaves may be the false part.
+    Use the results only if the leaves match a signed checkpoint: otherwise the leaves may be what is wrong.
     """
 
     def __init__(self, source: Source, vkey: LogPath, partials: Iterable[Tile]) -> None:
@@ -39,7 +39,7 @@ class DerivedFiles:
         self.paths_read: set[str] = set()
 
     def add_bundle(self, bundle: Tile, hashes: Sequence[bytes]) -> None:
-        """Take the leaf hashes of the next bundle, and check the files that they decide."""
+        """Take the leaf hashes of the next bundle, and check the files that are derived from them."""
         self._check_outdated(bundle, lambda raw, width: _hashes_in(raw, width) == list(hashes[:width]))
         for tile, data in self._builder.add_bundle(hashes):
             self._check_tile(tile, data)

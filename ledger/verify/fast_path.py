@@ -1,7 +1,7 @@
 """The fast path of the verifier: judges bundles of *plain* leaves at the speed of signature checks.
 
 A plain leaf is a private entry in which nothing is wrong. Private leaves of the same author differ only in
-``prev``, hour, root and signature, which stand at fixed places of the canonical form. The bytes around them
+``prev``, hour, root and signature, which are at fixed places of the canonical form. The bytes around them
 decide everything else. `judge_bundle` judges a bundle without the log, on any core, and `extend_plain`
 appends the result to a log. Both return None if they are *not sure* that all leaves are valid. Then
 ``ledger.log.state.extend`` judges the bundle from the start and reports problems. So nothing is ever refused
@@ -33,12 +33,12 @@ _LONG, _SIGNATURE, _NO_BODIES = 0xCE, b"\xc4\x40", 0x90
 """The bytes before an hour of four bytes, the bytes before a signature, and the last byte: an empty list of
 bodies."""
 _LEAST_BYTES = 144
-"""Head 4, ``prev`` 32, hour 5, lengths 2 + 2, signature 64, no bodies 1, and at least 34 of the header: root
-and 2 more."""
+"""Lower bound for the length of a leaf: head 4, ``prev`` 32, hour 5, lengths 2 + 2, signature 64, empty
+bodies 1, and at least 34 bytes of header."""
 _LONG_HOUR = 0x1_0000
 """Earlier hours (before 1977) have a shorter encoding."""
 AHEAD_MAX = 32
-"""Most bundles that are judged ahead, and most bytes in them: some 0.2 s of signature checks on two cores."""
+"""Most bundles that are checked in advance: some 0.2 s of signature checks on two cores."""
 AHEAD_BYTES_MAX = 8 * 1024 * 1024
 _HEADERS_KEPT = 8192
 """Size of the cache of headers, some 3 MB. Neighbouring bundles have a header for each author, day and number

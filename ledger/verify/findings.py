@@ -1,7 +1,7 @@
-"""Sorts the problems of a report into causes and consequences, and says how each check has ended.
+"""Sorts the problems of a report into causes and consequences, and gives the result of each check.
 
 One damaged file breaks many rules: its era is not proven, so a repair is not certified, so an old fork is
-open. The report lists all of them, as docs/FORMAT.md demands. People are told the cause, and every headline,
+open. The report lists all of them, as docs/FORMAT.md demands. People are shown the cause, and every headline,
 page and list of checks is made from `Findings`. Nothing here changes a verdict.
 """
 
@@ -29,7 +29,7 @@ _NEED_WHOLE_LOGS = (
     _FORKS | _NEED_A_REPAIR | {"log.level", "log.unwitnessed", "log.shortened", "log.late_entry"}
 )
 _GAPS = _UNDECIDED | {"roster.missing", "reconcile.limit"}
-"""Rules that keep a check from running, and do not make it fail."""
+"""Rules whose violation stops a check from running, rather than making it fail."""
 _CHECKS: Mapping[str, tuple[Check, ...]] = {
     **{name: ("rosters",) for name, rule in RULES.items() if rule.verdict == "roster"},
     **{name: ("entries",) for name, rule in RULES.items() if rule.verdict == "leaf"},
@@ -46,17 +46,17 @@ _CHECKS: Mapping[str, tuple[Check, ...]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Findings:
-    """What a report means for people."""
+    """A verification report prepared for people: root causes, their consequences, and each check's result."""
 
     verdict: VerdictWord
     forks: Sequence[LogProblem]
-    """The proofs that an agency has signed two histories, where no damage can hide a repair."""
+    """Proven forks. They are listed only if no damaged file could be hiding a repair."""
     others: Sequence[LogProblem]
-    """The other problems that follow from no problem, the gravest first."""
+    """The other root causes, the most serious first."""
     consequences: Sequence[LogProblem]
-    """The problems that a whole and undamaged copy may not have."""
+    """Problems that might disappear with a complete, undamaged copy."""
     false_cosignatures: Sequence[str]
-    """The files that would perhaps certify a repair, if all their cosignatures were valid."""
+    """Checkpoint files that might certify a repair if all their cosignatures were valid."""
     checks: Mapping[Check, Result]
 
     @property
@@ -66,12 +66,12 @@ class Findings:
 
     @property
     def causes(self) -> list[LogProblem]:
-        """All problems that follow from no problem."""
+        """The root causes: all problems that are not the consequence of another problem."""
         return [*self.forks, *self.others]
 
     @property
     def undecided_forks(self) -> list[LogProblem]:
-        """The forks of which the copy cannot show whether they are repaired."""
+        """The forks for which this copy cannot show whether they have been repaired."""
         return [problem for problem in self.consequences if problem.code in _FORKS]
 
 
@@ -110,7 +110,7 @@ def findings_of(report: Report) -> Findings:
 
 
 class _Damage:
-    """Knows what a copy has lost of each agency's log. The agency "" stands for the rosters."""
+    """The missing or damaged parts of each agency's log in a copy. The agency "" stands for the rosters."""
 
     def __init__(self, report: Report) -> None:
         losses = list(filter(_is_loss, report.problems))
@@ -126,7 +126,7 @@ class _Damage:
                 self._bad_notes.setdefault(path.agency, {})[path.era] = file
 
     def explains(self, problem: LogProblem) -> bool:
-        """Return whether a problem may be gone once the copy is whole."""
+        """Return whether a problem could be caused by the damage to this copy."""
         if problem.code == "log.rewritten":  # the damaged branch may be the one that a repair has closed
             return self._may_be_repaired(problem) and problem.log in self._logs
         if problem.code in _NEED_A_REPAIR:
@@ -138,7 +138,7 @@ class _Damage:
         return not self._stages.isdisjoint(product(("", problem.agency), range(_stage(problem))))
 
     def false_cosignatures(self, problem: LogProblem) -> Iterator[str]:
-        """Yield the files with a false cosignature in the eras that could repair a fork."""
+        """Yield the files with a bad cosignature in the eras that could repair a fork."""
         if problem.code in _NEED_A_REPAIR:
             forked_era = parse_origin(problem.log).era
             yield from (
@@ -155,7 +155,7 @@ class _Damage:
 
 
 def _stage(problem: LogProblem) -> int:
-    """Return 0 for a fault in a file, 1 for what is undecided without a file, 2 for what needs whole logs."""
+    """Return 0 for a bad or missing file, 1 for a check that lacks a file, 2 if it needs whole logs."""
     if problem.code in _NEED_WHOLE_LOGS:
         return 2
     is_missing_file = problem.code == "log.missing" and problem.file
@@ -174,12 +174,13 @@ def _is_loss(problem: LogProblem) -> bool:
 
 
 def _gravity(problem: LogProblem) -> tuple[bool, int, bool]:
-    """Sort false before missing, then by stage, then an agency's own fault before damage to the copy."""
+    """Return a sort key: invalid data before missing data, then by stage, then an agency's own fault before
+    damage to the copy."""
     return not problem.is_false, _stage(problem), problem.fault == "bundle"
 
 
 def _topic(problem: LogProblem) -> tuple[str, str] | None:
-    """Return a key that the problems share of which only the first is a cause; None if each is a cause."""
+    """Return a key that groups related problems, of which only the first is a cause; None for no group."""
     if _is_loss(problem):
         return problem.log, "loss"
     return (problem.log, problem.code) if problem.code in _FORKS else None

@@ -41,7 +41,7 @@ from ledger.verify.report import PROBLEMS_MAX, Check, Level, LogProblem, Report
 from ledger.verify.rosters import read_rosters, unchecked_signatures
 
 OTHER_LEDGER = "roster.ledger_id"
-"""The rule that the files of another ledger break. The report then says nothing else about the files."""
+"""The rule that is broken if the files belong to another ledger. The report then has no other problem."""
 
 
 def quiet(origin: str, done: int, size: int) -> None:
@@ -114,7 +114,7 @@ def audit(
 
 
 def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:
-    """Yield the checks that have run to their ends, once all roster versions are read."""
+    """Yield the checks that ran to completion. Call only if all roster versions were read."""
     yield "rosters"
     if not all(agency.is_whole for agency in agencies):
         return
@@ -196,7 +196,7 @@ def cards_of(agencies: Iterable[AgencyVerifier]) -> dict[bytes, SignedCard]:
 
 
 def _name_violations(names: list[str]) -> list[Violation]:
-    """Return the violations for file names that lead outside the ledger's folder, or stand twice.
+    """Return the violations for file names that lead outside the ledger's folder, or occur twice.
 
     Names that differ only in capitals count as equal: some systems make them the same file.
     """
@@ -228,7 +228,7 @@ def _folded(name: str) -> str:
 
 
 def _later_versions(names: list[str], rosters: list[Roster]) -> list[Violation]:
-    """Return a violation if a roster version is missing, but a later version is in hand."""
+    """Return a violation if a roster version is missing, but a later version is present."""
     versions = [path.version for path in _paths(names) if isinstance(path, RosterPath)]
     if max(versions, default=0) <= len(rosters):
         return []

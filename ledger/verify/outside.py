@@ -1,4 +1,4 @@
-"""Demands the cosignatures of witnesses from outside a ledger, which an auditor names in a C2SP policy.
+"""Requires cosignatures from witnesses outside a ledger, which an auditor names in a C2SP policy.
 
 Such a witness cosigns only checkpoints that continue the last one it has seen. It knows nothing of eras: a
 new era is a new log to it, which its operator has to add.

@@ -1,6 +1,6 @@
-"""Finds logs that are out of date in a tree: another log names a card of theirs that the tree lacks.
+"""Detects outdated logs in a copy of a ledger: another log refers to a card that the copy lacks.
 
-Whoever hands over files can leave out an agency's newest era. The other logs give that away, because they pin
+Whoever hands over files can leave out an agency's newest era. The other logs reveal that, because they pin
 the era's card and carry cosignatures by its witness key.
 """
 
@@ -23,10 +23,11 @@ from ledger.verify.report import LogProblem, problems_of
 def outdated_logs(
     agencies: Sequence[AgencyVerifier], cards: Collection[bytes], witnesses: Collection[KeyName]
 ) -> list[LogProblem]:
-    """Return a problem for each agency of which another log knows keys that are not in hand.
+    """Return a problem for each agency whose keys another log refers to, but this copy lacks.
 
-    ``cards`` and ``witnesses`` are the card hashes and witness keys in hand. The verifiers must have judged.
-    Only members of the newest roster count, because nobody can mend the log of an agency that has left.
+    ``cards`` and ``witnesses`` are the available card hashes and witness keys. The verifiers must have
+    judged. Only members of the newest roster count, because nobody can repair the log of an agency that has
+    left.
     """
     logs = {agency.agency: agency.log for agency in agencies if agency.log and not agency.is_dropped}
     named_by = {
@@ -49,7 +50,7 @@ def outdated_logs(
 def _unknown_keys(
     log: LogVerifier, roster: Roster, cards: Collection[bytes], witnesses: Collection[KeyName]
 ) -> Iterator[str]:
-    """Yield the agencies whose pin in the log's last adopt, or whose cosignature, fits no card in hand."""
+    """Yield the agencies whose pinned card, or whose cosignature on this log, matches no available card."""
     if (adopt := log.state.authority.adopt) is not None:
         yield from (name for name, pin in adopt.pins_under(roster).items() if pin and pin[1] not in cards)
     agency_of = {witness_key_name(roster.ledger, name): name for name in roster.agencies}

@@ -28,7 +28,7 @@ from ledger.tlog.note import (
 
 
 def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
-    """Return all roster versions in hand; raise the error of the broken rule if a version is not valid."""
+    """Return all available roster versions; raise the error of the broken rule if one is invalid."""
     rosters, violations = read_rosters(source, ledger_id)
     if violations:
         raise violations[0].rule.error(str(violations[0]))

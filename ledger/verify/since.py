@@ -1,8 +1,8 @@
-"""Proves that a tree continues an earlier tree of the same ledger.
+"""Checks that a copy of a ledger continues an earlier copy.
 
-A single tree cannot show that its agencies have gone back together and signed another history. An auditor
-who has kept an earlier tree can: each state of the earlier logs must be in a branch of the new tree. That
-is not enough, because a valid repair or roster can cut entries off. So each entry must also still count.
+One copy alone cannot show that all agencies have colluded to sign a different history. An auditor who has
+kept an earlier copy can: each state of the earlier logs must be in a branch of the new copy. That is not
+enough, because a valid repair or roster can cut entries off. So each entry must also still be in the log.
 """
 
 from __future__ import annotations
@@ -79,10 +79,10 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
 
 
 def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
-    """Yield the entry id of each leaf that counts in a log.
+    """Yield the entry id of each leaf of a log that a later copy of the log must still contain.
 
-    Yield None for a leaf that no honest repair moves: an invalid leaf, or one with a card, adopt or
-    reconcile.
+    Yield None for a leaf that an honest repair would not move: an invalid leaf, or a leaf with a card, roster
+    adoption or repair record.
     """
     for branch, size in agency.counted():
         invalid = {problem.index for problem in branch.problems()}
@@ -95,7 +95,7 @@ def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
 
 
 def _removed_entries(earlier: AgencyVerifier, later: AgencyVerifier) -> list[LogProblem]:
-    """Return a problem if entries that count in ``earlier`` do not count in ``later``."""
+    """Return a problem if entries of the log ``earlier`` are no longer part of the log ``later``."""
     if earlier.log is None or later.log is None:
         return []
     last, end = earlier.counted()[-1]
@@ -159,8 +159,8 @@ def _double_cosigners(
 ) -> tuple[str, ...]:
     """Return the witnesses that cosigned both a lost state of a branch and the history that replaces it.
 
-    A checkpoint from before the two histories diverge convicts nobody. Witnesses are compared by name,
-    because they may have changed their keys.
+    A checkpoint from before the two histories diverge proves nothing against a witness. Witnesses are
+    compared by name, because they may have changed their keys.
     """
     root_at, era = cache(_root_at), lost.origin.era
     proven = [branch for branch in later.logs if branch.is_whole and branch.origin.era >= era]
