@@ -13,9 +13,9 @@ from ledger.sentence import Sentence
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
-from ledger.verify.outside import witnessed
+from ledger.verify.outside import require_witnesses
 from ledger.verify.report import Level
-from ledger.verify.since import continued, states_of
+from ledger.verify.since import compare_with_earlier, states_of
 from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
 from pledger.i18n import say, translated
@@ -70,7 +70,7 @@ def verify_ledger(place: str, ledger_id: bytes, demands: Demands, dask: str | No
             )
         )
         if demands.witnesses is not None and new.rosters:
-            new = replace(new, report=witnessed(new, demands.witnesses))
+            new = replace(new, report=require_witnesses(new, demands.witnesses))
         return AuditOutcome(new) if old is None or not new.rosters else _compared(old, new, demands.witnesses)
 
 
@@ -116,7 +116,7 @@ def _check_usable(place: str, old: Audit) -> None:
 
 
 def _compared(old: Audit, new: Audit, policy: Policy | None) -> AuditOutcome:
-    report = continued(old, new, policy.witnesses.values() if policy else ())
+    report = compare_with_earlier(old, new, policy.witnesses.values() if policy else ())
     if "since" not in report.completed:
         return AuditOutcome(replace(new, report=report))
     added = [

@@ -57,7 +57,7 @@ CLOCKS_APART_MS = 10 * 60 * 1000
 """Largest difference between the clocks of two signers: a node allows each five minutes from its own."""
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff gives the colleague who confirms it."""
-TAKES_TWO = Sentence("a second member of staff must confirm this")
+NEEDS_CONFIRMATION = Sentence("a second member of staff must confirm this")
 _REASONS = ("decision_changed", "court")
 """Reasons for which staff can end a slip. "Misfiled" is not among them, because the content of misfiled
 records is destroyed."""
@@ -67,7 +67,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
     """Return why the signed request attached to a record does not justify the record (bad signature,
     different content, used before, unconfirmed); "" if the request is good.
 
-    The request can be a family's or that of staff. `TAKES_TWO` is returned only if nothing else is wrong.
+    The request can be from a family or from staff. `NEEDS_CONFIRMATION` means that nothing else is wrong.
     """
     try:
         first = None if record.request is None else envelope_of(record)
@@ -99,7 +99,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
             "lost, end it first",
             slip_number(held.asker_of(taken_back)),
         )
-    return TAKES_TWO if second is None and needs_confirmation(first, act.kind, act.fields) else ""
+    return NEEDS_CONFIRMATION if second is None and needs_confirmation(first, act.kind, act.fields) else ""
 
 
 def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:

@@ -100,7 +100,7 @@ def judge_plain_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
     ):
         return None
     heads = [raw[41:-99] for raw in raws]
-    headers = {head: _header_behind(head) for head in set(heads)}
+    headers = {head: _parse_prefixed_header(head) for head in set(heads)}
     known = [header for header in headers.values() if header is not None]
     hashes = [sha256(b"\x00" + raw).digest() for raw in raws]
     hours = [raw[37:41] for raw in raws]
@@ -140,7 +140,7 @@ def _are_linked(raws: Sequence[bytes], hashes: list[bytes], hours: list[bytes]) 
     )
 
 
-def _header_behind(head: bytes) -> Header | None:
+def _parse_prefixed_header(head: bytes) -> Header | None:
     """Parse an entry's header from two length bytes and the header without its root; None if invalid."""
     length = len(head) - 2 + HASH_BYTES
     return header_of(head[2:]) if length < 256 and head[:2] == bytes((0xC4, length)) else None

@@ -20,7 +20,7 @@ from ledger.verify.log import LogVerifier
 from ledger.verify.report import Report, problems_of, with_problem
 
 
-def witnessed(audit: Audit, policy: Policy) -> Report:
+def require_witnesses(audit: Audit, policy: Policy) -> Report:
     """Return the report, with a problem for each log that the policy's quorum has not cosigned to its end.
 
     If the policy has ``log`` lines, the agencies of these logs need cosignatures, in their newest era, even

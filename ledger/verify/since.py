@@ -33,7 +33,7 @@ def states_of(old: Audit) -> dict[str, list[Head]]:
     return {agency.agency: [log.head for log in agency.logs if log.is_whole] for agency in old.agencies}
 
 
-def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
+def compare_with_earlier(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
     """Return the report on ``new``, with a problem for each part of ``old`` that it does not continue.
 
     ``new`` must have been audited with `states_of` ``old``, and the files of ``old`` must still be readable.
@@ -78,7 +78,7 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
     return replace(report, completed=report.completed | {"since"}) if is_complete else report
 
 
-def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
+def permanent_entry_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
     """Yield the entry id of each leaf of a log that a later copy of the log must still contain.
 
     Yield None for a leaf that an honest repair would not move: an invalid leaf, or a leaf with a card, roster
@@ -101,7 +101,7 @@ def _removed_entries(earlier: AgencyVerifier, later: AgencyVerifier) -> list[Log
     last, end = earlier.counted()[-1]
     if any(size >= end and log.root_at(end) == last.root_at(end) for log, size in later.counted()):
         return []
-    count = sum(not later.has_entry(entry_id) for entry_id in filter(None, lasting_ids(earlier)))
+    count = sum(not later.has_entry(entry_id) for entry_id in filter(None, permanent_entry_ids(earlier)))
     text = Sentence("entries of the earlier dossier that are no longer part of the log: {number}", count)
     return problems_of(str(last.origin), [violation("log.shortened", text)] if count else [])
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from ledger.errors import Malformed, Refused
-from ledger.governance.authorization import EARLY_DAYS, Authority, gives_no_right, judge_author
+from ledger.governance.authorization import EARLY_DAYS, Authority, is_signature_void, judge_author
 from ledger.governance.events import Grant, parse_governance, parse_scope
 from ledger.log.state import ChainState, JudgedLeaf
 from ledger.origin import Origin, Place
@@ -231,7 +231,7 @@ class RecordContents:
             is_here = opening is not None and is_own(parse_scope(opening), record)
             return is_here and grant.valid_from - EARLY_DAYS <= day <= grant.valid_until
 
-        return any(gives_no_right(authority, key, place, covers) for key in keys)
+        return any(is_signature_void(authority, key, place, covers) for key in keys)
 
 
 def _submission_of(candidate: Candidate) -> Submission:

@@ -22,8 +22,8 @@ from ledger.records.family import RequestedRecord
 from ledger.records.paper import (
     DAYS_TO_CONFIRM,
     HASH_BYTES,
+    NEEDS_CONFIRMATION,
     NUMBER_DIGITS,
-    TAKES_TWO,
     is_backdated,
     paper_act,
     pseudonym_of,
@@ -39,7 +39,7 @@ from ledger.records.requests import (
     request_value,
     slip_of,
 )
-from ledger.records.rights import is_coming_of_age_slip, is_no, may_confirm, may_speak_for
+from ledger.records.rights import is_coming_of_age_slip, is_restrictive, may_confirm, may_speak_for
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from node.contents.admission import MISFILED_ALIAS, misfiled_chain
@@ -142,7 +142,7 @@ class PaperRequests:
         ]
         violations += self.access.admission().reuse_violations(record)
         journal, last_day = self.access.journal, day_number(first.day) + DAYS_TO_CONFIRM
-        is_waiting = [breach.detail for breach in violations] == [TAKES_TWO] and not is_resent
+        is_waiting = [breach.detail for breach in violations] == [NEEDS_CONFIRMATION] and not is_resent
         if violations and not is_waiting:
             raise Refused(tuple(violations))
         if is_waiting and journal.count_unconfirmed(first.key, hour // _HOURS_A_DAY) >= WAITING_MAX:
@@ -327,10 +327,10 @@ class PaperRequests:
 
 
 def _says_no(first: Envelope, held: PortfolioRecords) -> bool:
-    """Return whether a request of staff ends a slip, or enters a form that `is_no`."""
+    """Return whether a request of staff ends a slip, or enters a form that `is_restrictive`."""
     match first.arguments:
         case {"action": str(action), "arguments": dict(arguments)} if first.name == PAPER:
-            return is_no(replace(first, name=action, arguments=arguments), held)
+            return is_restrictive(replace(first, name=action, arguments=arguments), held)
     return first.name == "end_slip"
 
 

@@ -33,7 +33,7 @@ from ledger.tlog.note import parse_note
 from ledger.verify.bookmark import Bookmark, bookmark_of, is_era_ended, state_at
 from ledger.verify.changes import LogCounts, audited_counts, counts_of
 from ledger.verify.ledger import audit
-from ledger.verify.since import lasting_ids
+from ledger.verify.since import permanent_entry_ids
 from pledger.base.files import make_folder, read_file, remove_files, replace_file
 from pledger.base.version import VERSION
 from pledger.base.workers import verify_many
@@ -44,7 +44,7 @@ COPY, VERIFIED_FILE, ENTRIES, REMOVED = "copy", "verified.json", "entries", "rem
 ID_BYTES = 16
 """Bytes of an entry id that are kept. Two entries that agree in them only cause a whole verification."""
 _NO_ID = bytes(ID_BYTES)
-"""Stands for a leaf that a repair may drop (`ledger.verify.since.lasting_ids`)."""
+"""Stands for a leaf that a repair may drop (`ledger.verify.since.permanent_entry_ids`)."""
 FILE_BYTES_MAX = 1 << 32
 
 
@@ -139,7 +139,7 @@ class VerifiedCopy:
         counts, logs = audited_counts(found), {}
         for agency in found.agencies:
             if agency.log is not None:
-                ids = ((entry_id or _NO_ID)[:ID_BYTES] for entry_id in lasting_ids(agency))
+                ids = ((entry_id or _NO_ID)[:ID_BYTES] for entry_id in permanent_entry_ids(agency))
                 self._store_ids(agency.agency, b"".join(ids))
                 logs[agency.agency] = _verified_log(
                     agency.log.branch, agency.log.state, counts[agency.agency]

@@ -54,7 +54,7 @@ def ask(world: World, parent: str, action: str, arguments: dict[str, Any]) -> Wo
     """Let a parent sign a request; a request to erase renews the parent's suspended request."""
     node = world.node
     asked = asked_by(key(node.family.keys[parent][-1]), action, arguments, TODAY.isoformat())
-    if node.is_waiting and not rights.is_no(asked, portfolio_records(node.family.portfolio)):
+    if node.is_waiting and not rights.is_restrictive(asked, portfolio_records(node.family.portfolio)):
         return None
     own = {act.hash for act in node.family.standing(parent, "request")}
     if action == "erase" and own & node.suspended:

@@ -8,7 +8,7 @@ from ledger.log.state import head_of
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from ledger.tlog.policy import parse_policy
 from ledger.verify.ledger import audit
-from ledger.verify.outside import witnessed
+from ledger.verify.outside import require_witnesses
 from tests.support.attacks import covers
 from tests.support.both_verifiers import agreed
 from tests.support.ledger_files import ended_at
@@ -33,7 +33,7 @@ def test_the_named_witness_must_have_cosigned_the_whole_log(name: str, size: int
     assert agreed(files, WORLD.ledger_id)["verdict"] == "verified"
     found = audit(MemorySource(files), WORLD.ledger_id)
     assert "not checked" in found.report.warnings[0]
-    report = witnessed(found, parse_policy(POLICY))
+    report = require_witnesses(found, parse_policy(POLICY))
     assert ([problem.code for problem in report.problems], report.warnings) == (codes, ())
 
 
@@ -42,7 +42,7 @@ def test_the_named_witness_must_have_cosigned_the_whole_log(name: str, size: int
 )
 def test_a_policy_for_another_log_does_not_pass(origin: str, code: str) -> None:
     policy = parse_policy(f"log {format_vkey(verifier_of(origin, key('other').public_key))}\n{POLICY}")
-    report = witnessed(audit(MemorySource(cosigned("notary", 2)), WORLD.ledger_id), policy)
+    report = require_witnesses(audit(MemorySource(cosigned("notary", 2)), WORLD.ledger_id), policy)
     assert [problem.code for problem in report.problems] == [code]
 
 
@@ -55,11 +55,11 @@ def test_an_agency_does_not_escape_its_witness_by_leaving() -> None:
         files[f"log/{name}/1/checkpoint.witnessed"] = world.logs[name].cosigned(["notary"])
     found = audit(MemorySource(files), world.ledger_id)
     named = "".join(f"log {files[f'log/{name}/1/vkey'].decode()}" for name in world.logs)
-    report = witnessed(found, parse_policy(named + POLICY))
+    report = require_witnesses(found, parse_policy(named + POLICY))
     assert [(problem.code, problem.log) for problem in report.problems] == [
         ("log.unwitnessed", "test/district/1")
     ]
-    report = witnessed(found, parse_policy(POLICY))
+    report = require_witnesses(found, parse_policy(POLICY))
     assert report.problems == () and "test/district/1: no outside witness" in report.warnings[-1]
 
 
@@ -67,4 +67,4 @@ def test_a_named_log_that_the_rosters_lack_is_missed() -> None:
     files = cosigned("notary", 2)
     newcomer = format_vkey(verifier_of("test/lyceum/1", key("other").public_key))
     policy = parse_policy(f"log {files['log/sport/1/vkey'].decode()}log {newcomer}\n{POLICY}")
-    assert witnessed(audit(MemorySource(files), WORLD.ledger_id), policy).verdict == "incomplete"
+    assert require_witnesses(audit(MemorySource(files), WORLD.ledger_id), policy).verdict == "incomplete"

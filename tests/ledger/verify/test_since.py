@@ -11,7 +11,7 @@ from ledger.log.state import head_of
 from ledger.verify.changes import audited_counts, log_changes, roster_changes
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit
-from ledger.verify.since import continued, states_of
+from ledger.verify.since import compare_with_earlier, states_of
 from tests.support.attacks import covers
 from tests.support.forked_logs import cut, reopened, work
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, repaired, tree
@@ -24,7 +24,7 @@ def problems(ledger_id: bytes, before: dict[str, bytes], after: dict[str, bytes]
     old = audit(MemorySource(before), ledger_id)
     new = audit(MemorySource(after), ledger_id, compared=states_of(old))
     assert new.report.verdict == "verified"
-    return [(problem.code, problem.fault) for problem in continued(old, new).problems]
+    return [(problem.code, problem.fault) for problem in compare_with_earlier(old, new).problems]
 
 
 @covers("log.rewritten")
@@ -108,7 +108,7 @@ def test_a_rewrite_names_those_who_cosigned_both_histories(sizes: list[int]) -> 
     }
     old = audit(MemorySource(tree(before)), before.world.ledger_id)
     new = audit(MemorySource(certified(tree(after), after)), after.world.ledger_id, compared=states_of(old))
-    [problem] = continued(old, new).problems
+    [problem] = compare_with_earlier(old, new).problems
     assert (problem.code, problem.cosigners) == ("log.rewritten", ("test/centre/witness",))
 
 
@@ -116,5 +116,5 @@ def test_a_damaged_copy_is_not_blamed_on_a_rewrite() -> None:
     (ledger_id, files), path = repaired(), "log/district/1/checkpoint"
     old = audit(MemorySource(files), ledger_id)
     new = audit(MemorySource(files | {path: b""}), ledger_id, compared=states_of(old))
-    found = findings_of(continued(old, new))
+    found = findings_of(compare_with_earlier(old, new))
     assert ([problem.file for problem in found.causes], found.checks["since"]) == ([path], "not_run")

@@ -11,7 +11,7 @@ import pytest
 from ledger.crypto import SigningKey
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.origin import Place
-from ledger.records.paper import TAKES_TWO, paper_act, request_fault
+from ledger.records.paper import NEEDS_CONFIRMATION, paper_act, request_fault
 from ledger.records.portfolio import RecordAuthor, judge, portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
@@ -405,7 +405,7 @@ def test_the_system_key_writes_what_staff_signed_and_nothing_else(
         return request_fault(made, held)
 
     second = confirmed(office.deputy)
-    assert fault(second) == "" and fault(None) == TAKES_TWO
+    assert fault(second) == "" and fault(None) == NEEDS_CONFIRMATION
     assert "does not match the request" in fault(second, BORIS[0].pseudonym)
     assert "does not match the request" in fault(second, recipient="south")
     assert "ask a colleague" in fault(confirmed(office.clerk))
