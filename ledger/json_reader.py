@@ -32,7 +32,7 @@ _SHORT.maxstring = _SHORT.maxother = 60
 
 
 def shown(value: object) -> str:
-    """Return ``value`` as a text that is short enough for a line, with control characters escaped."""
+    """Return ``value`` for an error message: shortened to fit a line, with control characters escaped."""
     try:
         return _SHORT.repr(value)
     except (RecursionError, ValueError):  # the integer has more digits than Python prints
@@ -42,9 +42,9 @@ def shown(value: object) -> str:
 def parse_json(data: bytes, path: str) -> Json:
     """Return the value of JSON in UTF-8; ``path`` names the JSON in error messages.
 
-    Raise `Malformed` for JSON that different readers could understand differently: a key that stands twice in
-    an object, fractions, exponents, integers beyond 64 bits, unpaired surrogates, and values that lie in more
-    than `DEPTH_MAX` objects and lists.
+    Raise `Malformed` for JSON that different readers could understand differently: a key that occurs twice in
+    an object, fractions, exponents, integers beyond 64 bits, unpaired surrogates, and nesting deeper than
+    `DEPTH_MAX`.
     """
     try:
         value = json.loads(
@@ -61,7 +61,7 @@ def parse_json(data: bytes, path: str) -> Json:
     except RecursionError:
         is_too_deep = True
     if is_too_deep:
-        raise Malformed("{path}: more than {most} objects and lists within each other", path, DEPTH_MAX)
+        raise Malformed("{path}: objects and lists are nested more than {most} levels deep", path, DEPTH_MAX)
     return value
 
 
@@ -76,7 +76,7 @@ def take_map(value: Json, path: str) -> dict[str, Json]:
         )
     for key in value:
         if type(key) is not str:
-            raise Malformed("{path}: key {key} is not a text", path, shown(key))
+            raise Malformed("{path}: key {key} is not a string", path, shown(key))
     return value
 
 
@@ -90,10 +90,10 @@ def take_members(
     for key in members:
         if key not in required and key not in optional:
             allowed = ", ".join((*required, *optional))
-            raise Malformed("{path}: unknown key {key}; known are {known}", path, shown(key), allowed)
+            raise Malformed("{path}: unknown key {key}; expected one of {known}", path, shown(key), allowed)
     for key in required:
         if key not in members:
-            raise Malformed("{path}: has no {key}", path, key)
+            raise Malformed("{path}: {key} is missing", path, key)
     return members
 
 
@@ -118,7 +118,7 @@ def take_distinct(value: Json, path: str) -> list[Json]:
     items = take_list(value, path)
     for index, item in enumerate(items):
         if item in items[:index]:
-            raise Malformed("{path}: {item} is there twice", path, shown(item))
+            raise Malformed("{path}: {item} is listed twice", path, shown(item))
     return items
 
 
@@ -126,7 +126,10 @@ def take_word(value: Json, path: str, known: Sequence[str]) -> str:
     """Check that ``value`` is a word from ``known``, and return the word."""
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: {value} is unknown; known are {known}", path, shown(value), ", ".join(known) or "none"
+            "{path}: {value} is unknown; expected one of {known}",
+            path,
+            shown(value),
+            ", ".join(known) or "none",
         )
     return value
 
@@ -135,7 +138,7 @@ def take_text(value: Json, path: str, pattern: re.Pattern[str]) -> str:
     """Check that ``value`` is a text that matches ``pattern`` from beginning to end, and return the text."""
     if type(value) is not str or not pattern.fullmatch(value):
         raise Malformed(
-            "{path}: {value} is not a text of the form {pattern}", path, shown(value), pattern.pattern
+            "{path}: {value} is not a string that matches {pattern}", path, shown(value), pattern.pattern
         )
     return value
 
@@ -157,16 +160,18 @@ def take_boolean(value: Json, path: str) -> bool:
 
 
 def _depth(value: Json) -> int:
-    """Return how many objects and lists lie within each other in ``value``: 1 for a list of numbers."""
+    """Return the nesting depth of objects and lists in ``value``: 1 for a list of numbers."""
     parts = value.values() if type(value) is dict else value
     return 1 + max(map(_depth, parts), default=0) if type(value) in (dict, list) else 0
 
 
 def _unique_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
-    """Return the members of an object as a dictionary; raise `Malformed` if a key stands twice."""
     value = dict(pairs)
     if len(value) != len(pairs):
-        raise Malformed("a key occurs twice in {pairs}", shown(sorted((key for key, _ in pairs))))
+        raise Malformed(
+            "a JSON object has a duplicate key; its keys are {pairs}",
+            shown(sorted((key for key, _ in pairs))),
+        )
     return value
 
 
@@ -181,5 +186,4 @@ def _parse_integer(text: str) -> int:
 
 
 def _refuse_number(text: str) -> NoReturn:
-    """Raise `Malformed` for a number that is no integer of at most 64 bits."""
     raise Malformed("{text} is not an integer of at most 64 bits", shown(text))

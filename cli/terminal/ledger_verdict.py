@@ -12,9 +12,9 @@ from ledger.log.layout import Progress
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
 from ledger.verify.ledger import Audit
-from ledger.verify.outside import witnessed
+from ledger.verify.outside import require_witnesses
 from ledger.verify.report import Level
-from ledger.verify.since import continued, states_of
+from ledger.verify.since import compare_with_earlier, states_of
 from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
 from pledger.i18n import say, translated
@@ -69,7 +69,7 @@ def verify_ledger(place: str, ledger_id: bytes, requirements: Requirements, dask
             )
         )
         if requirements.witnesses is not None and new.rosters:
-            new = replace(new, report=witnessed(new, requirements.witnesses))
+            new = replace(new, report=require_witnesses(new, requirements.witnesses))
         return (
             AuditOutcome(new)
             if old is None or not new.rosters
@@ -100,7 +100,7 @@ def _check_usable(place: str, old: Audit) -> None:
 
 
 def _compared(old: Audit, new: Audit, policy: Policy | None) -> AuditOutcome:
-    report = continued(old, new, policy.witnesses.values() if policy else ())
+    report = compare_with_earlier(old, new, policy.witnesses.values() if policy else ())
     if "since" not in report.completed:
         return AuditOutcome(replace(new, report=report))
     added = [

@@ -55,14 +55,14 @@ from ledger.tlog.tiles import first_difference
 
 VERSION = 1
 EVIDENCE_OF_ERA_MAX = 64
-"""Pieces of evidence that are kept for an era. More pieces prove nothing new, and a thief of the key can sign
-for ever."""
+"""Most pieces of evidence that are kept for an era. More would prove nothing new, and whoever has stolen the
+key can sign any number of them."""
 
 Kind: TypeAlias = Literal["size", "leaf", "opening"]
 
 
 class History(Protocol):
-    """A history of an era: a signed checkpoint and the tree below."""
+    """One history of an era: a signed checkpoint, and the Merkle tree that it covers."""
 
     @property
     def note(self) -> bytes:
@@ -90,7 +90,7 @@ class Fork:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuspectKeys:
-    """The keys that evidence may convict: all log keys and root keys of the log that the caller knows."""
+    """The keys against which fork evidence is checked: all known log keys and root keys of the log."""
 
     ledger_id: bytes
     log_keys: Collection[bytes]
@@ -110,7 +110,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     small, large = _checkpoint(small_note), _checkpoint(large_note)
     if small.origin != large.origin:
         raise Malformed(
-            "checkpoints of {origin} and {other_origin} are not two histories of one log",
+            "the checkpoints cannot prove a fork: they belong to different logs, {origin} and {other_origin}",
             repr(small.origin),
             repr(large.origin),
         )
@@ -121,7 +121,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     for claim, history in ((small, left), (large, right)):
         if root_at(history.reader, claim.size) != claim.root:
             raise VerificationError(
-                "the hashes do not lead to the root of the checkpoint of size {size}", claim.size
+                "the log's hashes do not match the root of the checkpoint of size {size}", claim.size
             )
     index = first_difference(left.reader, small.size, right.reader, large.size)
     if index == small.size:
@@ -135,7 +135,7 @@ def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
     first, second = sorted(_without_cosignatures(note, log_key) for note in (one, two))
     left, right = _checkpoint(first), _checkpoint(second)
     if (left.origin, left.size) != (right.origin, right.size):
-        raise Malformed("two notes prove a fork by themselves only if they are of one origin and size")
+        raise Malformed("two checkpoints alone can prove a fork only if they have the same origin and size")
     return None if left.root == right.root else _encode_evidence([VERSION, "size", first, second])
 
 
@@ -171,9 +171,14 @@ def parse_evidence(raw: bytes) -> Fork:
         case [int(version), "opening", list(one), list(two)] if version == VERSION:
             origins = {parse_origin(_read_card(side).origin) for side in (one, two)}
             if len(origins) != 1 or not one < two:
-                raise Malformed("two openings of one era must be in ascending order")
+                raise Malformed(
+                    "invalid fork evidence: the two openings must be of the same era and in ascending order"
+                )
             return Fork(origin=origins.pop(), kind="opening", index=0, evidence=raw)
-    raise Malformed("evidence is two notes, two notes with two leaves, or two openings")
+    raise Malformed(
+        "invalid fork evidence: expected two checkpoints, two checkpoints with two leaves, or two era "
+        "openings"
+    )
 
 
 def check_evidence(raw: bytes, suspects: SuspectKeys) -> Fork:
@@ -217,7 +222,7 @@ def _checkpoint(raw: bytes) -> Checkpoint:
     """
     checkpoint = parse_checkpoint(parse_note(raw).text)
     if checkpoint.extensions:
-        raise Malformed("a checkpoint of a ledger's log has no extension lines")
+        raise Malformed("extension lines are not allowed in this ledger's checkpoints")
     return checkpoint
 
 
@@ -225,7 +230,6 @@ _Side: TypeAlias = tuple[bytes, History]
 
 
 def _sorted_by_size(first: _Side, second: _Side) -> tuple[_Side, _Side]:
-    """Return two pairs of signed checkpoint and history, the smaller checkpoint first."""
     is_ordered = _checkpoint(first[0]).size <= _checkpoint(second[0]).size
     return (first, second) if is_ordered else (second, first)
 
@@ -247,44 +251,49 @@ def _opening_side(leaf: Leaf) -> list[Any]:
 
 
 def _card_of(leaf: Leaf) -> Card:
-    """Return the card (the agency's keys) in an era's first leaf; raise `Malformed` if there is none."""
     records = map(parse_governance, leaf.entry.bodies)
     card = next((record for record in records if isinstance(record, Card)), None)
     if card is None:
-        raise Malformed("an opening has a card")
+        raise Malformed("the first entry of the era has no card")
     return card
 
 
 def _encode_evidence(value: list[Any]) -> bytes:
-    """Encode a piece of fork evidence; raise `Malformed` if the result exceeds `EVIDENCE_BYTES_MAX`."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
-        raise Malformed("evidence of {size} bytes, at most {most} are accepted", len(raw), EVIDENCE_BYTES_MAX)
+        raise Malformed(
+            "the fork evidence is too large: {size} bytes, the limit is {most}", len(raw), EVIDENCE_BYTES_MAX
+        )
     return raw
 
 
 def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> Fork:
     """Return the fork that two signed checkpoints claim; raise `Malformed` if they do not fit together."""
     if any(len(parse_note(note).lines) != 1 for note in (one, two)):
-        raise Malformed("a note in evidence bears the log's signature alone")
+        raise Malformed("invalid fork evidence: a checkpoint must have only the log's own signature")
     left, right = _checkpoint(one), _checkpoint(two)
     if left.origin != right.origin or not (left.size, one) < (right.size, two):
-        raise Malformed("two notes of one origin must be in ascending order of size and bytes")
+        raise Malformed(
+            "invalid fork evidence: the checkpoints must have the same origin and be in ascending order of "
+            "size and bytes"
+        )
     if (index is None) != (left.size == right.size) or (index is not None and index >= left.size):
-        raise Malformed("two notes of one size, or an index below the smaller of two sizes")
+        raise Malformed(
+            "invalid fork evidence: expected checkpoints of equal size, or different sizes and an index "
+            "below the smaller size"
+        )
     if index is None and left.root == right.root:
-        raise Malformed("two notes of one size and root are not a fork")
+        raise Malformed("the checkpoints have the same size and root, so they are not a fork")
     kind: Kind = "size" if index is None else "leaf"
     at = left.size if index is None else index
     return Fork(origin=parse_origin(left.origin), kind=kind, index=at, evidence=raw)
 
 
 def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[bytes]) -> None:
-    """Raise `VerificationError` unless the same log key signed both checkpoints."""
     notes = [parse_note(raw) for raw in (one, two)]
     verifiers = (verifier_of(str(origin), key) for key in log_keys)
     if not any(all(is_signed(note, verifier) for note in notes) for verifier in verifiers):
-        raise VerificationError("the two checkpoints are not both signed by one log key of {origin}", origin)
+        raise VerificationError("the two checkpoints are not signed by the same log key of {origin}", origin)
 
 
 def _check_leaves(value: list[Any], index: int) -> None:
@@ -300,17 +309,20 @@ def _check_leaves(value: list[Any], index: int) -> None:
         check_inclusion(leaf, index, checkpoint.size, path, checkpoint.root)
         lefts.append(_left_siblings(index, checkpoint.size, path))
     if value[5][0] == value[6][0]:
-        raise VerificationError("both histories have the same leaf at index {index}", index)
+        raise VerificationError(
+            "invalid fork evidence: both histories have the same leaf at index {index}", index
+        )
     if lefts[0] != lefts[1]:
-        raise VerificationError("the histories differ before index {index} already", index)
+        raise VerificationError(
+            "invalid fork evidence: the histories already differ before index {index}", index
+        )
 
 
 def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
-    """Parse one half of *leaf* evidence into leaf hash and inclusion proof; raise `Malformed` if invalid."""
     match side:
         case [bytes(leaf), list(path)] if _are_hashes([leaf, *path]):
             return leaf, path
-    raise Malformed("a side is a leaf hash and a path of hashes")
+    raise Malformed("invalid fork evidence: expected a leaf hash and an inclusion proof for each history")
 
 
 def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
@@ -329,12 +341,10 @@ def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
 
 
 def _are_hashes(values: list[Any]) -> bool:
-    """Return whether all values are hashes of 32 bytes."""
     return all(isinstance(value, bytes) and len(value) == HASH_BYTES for value in values)
 
 
 def _read_card(side: list[Any]) -> Card:
-    """Parse the agency's card from one half of *opening* evidence; raise `Malformed` if invalid."""
     match side:
         case [bytes(header), bytes(signature), bytes(body), int(), list(path)] if len(
             signature
@@ -343,7 +353,7 @@ def _read_card(side: list[Any]) -> Card:
             card = parse_governance(body)
             if isinstance(card, Card):
                 return card
-    raise Malformed("an opening is shown by header, signature, card, and the card's place and path")
+    raise Malformed("invalid fork evidence: expected [header, signature, card, place, path] for each opening")
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
@@ -351,7 +361,7 @@ def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: Su
     keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
-        raise VerificationError("both openings name one log key: its checkpoints are what could differ")
+        raise VerificationError("both openings of the era name the same log key, so they do not prove a fork")
 
 
 def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Card:
@@ -362,10 +372,13 @@ def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Ca
     raw, signature, body, place, path = side
     header = parse_header(raw)
     if (header.ledger_id, header.agency) != (suspects.ledger_id, origin.agency) or not header.is_public:
-        raise VerificationError("no public entry of this ledger and agency")
+        raise VerificationError(
+            "invalid fork evidence: an opening is not a public entry of this ledger and agency"
+        )
     if header.author not in suspects.root_keys:
         raise VerificationError(
-            "an opening is signed by the agency's root key, not {author}…", header.author.hex()[:16]
+            "an era's opening must be signed by the agency's root key, but is signed by {author}…",
+            header.author.hex()[:16],
         )
     crypto.check_signature(header.author, DOMAIN + raw, signature)
     check_inclusion(public_hash(body), place, header.records_count, path, header.records_root)
@@ -392,9 +405,9 @@ def false_witnesses(
 
     ``branches`` are the branches of an era. An honest witness cosigns only one history of an era
     (``ledger.forks.witness_rule``). If a key has cosigned both sides of a fork, the agency is dishonest, or
-    uses the key on two machines. If both sides are certified, at least 2q - n agencies are convicted,
+    uses the key on two machines. If both sides are certified, at least 2q - n agencies are exposed,
     including the owner: two quorums have so many agencies in common. Checkpoints whose contradiction is not
-    known convict nobody.
+    known prove nothing.
     """
     cosigned: dict[KeyName, list[tuple[Checkpoint, Note, Branch]]] = {}
     for branch in branches:
@@ -422,7 +435,7 @@ def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tupl
 
 
 def accused_key(evidence: Sequence[bytes]) -> str:
-    """Return the accused key: "root key" if any evidence accuses the root key, else "log key"; "" without
-    evidence."""
+    """Return which key signed two histories: "root key" if any evidence shows that, else "log key"; "" if
+    there is no evidence."""
     kinds = {parse_evidence(piece).kind for piece in evidence}
     return "root key" if "opening" in kinds else "log key" if kinds else ""

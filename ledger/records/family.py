@@ -43,7 +43,8 @@ from ledger.sentence import Sentence
 OPEN_DOMAIN = b"pledger/open/v1\x00"
 """Prefix of the message that a new key signs, to prove that the family has it. The old key follows."""
 ACTS = ("objection", "restriction", "consent", "consent_withdrawal", "request")
-"""Kinds that only a family's request creates. A ``family_key`` is an act too if a family made the key."""
+"""Kinds of records that only a family's request can create, called *acts*. A ``family_key`` is an act too if
+a family made the key."""
 DAYS_TO_ERASE = 7
 """Days between a request to erase and the destruction. The family can withdraw the request meanwhile."""
 DAYS_TO_SHARE_MAX = 366
@@ -90,7 +91,7 @@ def act_of(asked: Envelope, held: PortfolioRecords) -> RequestedRecord | None:
 
 
 def act_request(asked: Envelope, held: PortfolioRecords) -> dict[str, Any]:
-    """Return the map that an act stores under ``request``: the signed request, and the id of its key's slip.
+    """Return the ``request`` field for a family's record: the signed request and the id of its slip.
 
     `act_of` must have accepted the request.
     """
@@ -104,9 +105,13 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     because the node writes acts only once an hour.
     """
     if record.request is None:
-        return Sentence("a family's wish needs the family's own signed request") if is_act(record) else ""
+        return (
+            Sentence("a family's decision can be recorded only with the family's own signed request")
+            if is_act(record)
+            else ""
+        )
     if not is_act(record):
-        return Sentence("only a family's wish may have a request attached")
+        return Sentence("only the record of a family's decision may have a request attached")
     try:
         asked = envelope_of(record)
         asked.check()
@@ -115,9 +120,9 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     except LedgerError as error:
         return Sentence("{problem}", error)
     if act != (record.kind, record.fields, record.supersedes) or record.request != act_request(asked, ever):
-        return Sentence("the family's request does not say this")
+        return Sentence("the record does not match the family's signed request")
     if held.has_request(asked, beside=record):
-        return Sentence("the family's request is in another record already")
+        return Sentence("the family's request has already been used for another record")
     return ""
 
 

@@ -48,7 +48,7 @@ FAMILY_ROLES = ("guardian", "pupil")
 """Both roles read every kind, so that no official sees more than the family."""
 
 FEED = "feed"
-"""Role of a key with which a program signs what the school's own journal says. No person watches it."""
+"""Role of a key with which a program imports records from the school's own system, unattended."""
 
 ROLES = (
     "class_teacher",
@@ -65,7 +65,7 @@ ROLES = (
 
 
 BASES = ("law", "notice")
-"""``law``: always allowed. ``notice``: unless the family declined."""
+"""Legal bases for a kind of record. ``law``: always allowed. ``notice``: unless the family declined."""
 
 MISFILED = "misfiled"
 """Reason for a record of the wrong child: its content is destroyed when a colleague confirms the
@@ -97,7 +97,7 @@ FORBIDDEN_WORDS = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class About:
-    """How families and outsiders know a school or issuer. `ledger.governance.names` checks the texts."""
+    """The public name, town and telephone of a school or issuer. `ledger.governance.names` checks them."""
 
     title: str
     town: str = ""
@@ -123,7 +123,7 @@ def check_words(name: str, path: str) -> None:
     words = FORBIDDEN_WORDS.intersection(name.split("_"))
     if words:
         found = ", ".join(sorted(words))
-        raise Malformed("{path}: {found} is never allowed as a kind or a field", path, found)
+        raise Malformed("{path}: {found} is never allowed in the name of a kind or a field", path, found)
 
 
 def take_purposes(value: Json, path: str) -> tuple[str, ...]:
@@ -140,7 +140,7 @@ def take_purpose(value: Json, path: str, known: Sequence[str]) -> str:
         raise Malformed("{path}: purpose {value} is never allowed", path, shown(value))
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: unknown purpose {value}; known are {known}", path, shown(value), ", ".join(known)
+            "{path}: unknown purpose {value}; expected one of {known}", path, shown(value), ", ".join(known)
         )
     return value
 
@@ -149,7 +149,7 @@ def take_role(value: Json, path: str, known: Sequence[str]) -> str:
     """Return a role from JSON; raise `Malformed` unless ``known`` contains the role."""
     if type(value) is not str or value not in known:
         raise Malformed(
-            "{path}: unknown role {value}; known are {known}", path, shown(value), ", ".join(known)
+            "{path}: unknown role {value}; expected one of {known}", path, shown(value), ", ".join(known)
         )
     return value
 
@@ -176,12 +176,15 @@ def take_readers(value: Json, path: str, roles: Sequence[str], purposes: Sequenc
     pairs = _take_pairs(value, path, roles, purposes)
     for role in FAMILY_ROLES:
         if role not in dict(pairs):
-            raise Malformed("{path}: {role} must be among them, the family reads every kind", path, role)
+            raise Malformed(
+                "{path}: {role} must be among the readers, because the family can read every kind of record",
+                path,
+                role,
+            )
     return pairs
 
 
 def _take_pairs(value: Json, path: str, roles: Sequence[str], purposes: Sequence[str]) -> Pairs:
-    """Parse a JSON list of different [role, purpose] pairs; raise `Malformed` for unknown words."""
     pairs = []
     for index, pair in enumerate(take_distinct(value, path)):
         place = f"{path}[{index}]"

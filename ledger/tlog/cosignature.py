@@ -42,12 +42,12 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
     """Cosign a checkpoint, and return the signature line without its newline.
 
     ``name`` is the name of the witness key, ``timestamp`` is in seconds since 1970. Raise `Malformed` if the
-    text is no checkpoint.
+    text is not a checkpoint.
     """
     parse_checkpoint(checkpoint_text)
     verifier = verifier_of(name, signer.public_key, TYPE_COSIGNATURE)
     if not 0 <= timestamp <= TIMESTAMP_MAX:
-        raise Malformed("a cosignature's timestamp is 0 to 2^63-1 seconds")
+        raise Malformed("a cosignature's timestamp must be from 0 to 2^63-1 seconds")
     signature = signer.sign(_message(checkpoint_text, timestamp))
     payload = timestamp.to_bytes(TIMESTAMP_BYTES) + signature
     return format_line(SignatureLine(name=name, key_id=verifier.key_id, signature=payload))
@@ -56,23 +56,25 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
 def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteVerifier) -> int:
     """Check a cosignature, and return the time of signing in seconds since 1970.
 
-    Raise `VerificationError` if ``line`` is no good cosignature of the checkpoint by ``verifier``. Raise
-    `Malformed` if the text is no checkpoint, or if ``verifier`` is not the key of a witness. The caller
+    Raise `VerificationError` if ``line`` is not a valid cosignature of the checkpoint by ``verifier``. Raise
+    `Malformed` if the text is not a checkpoint, or if ``verifier`` is not the key of a witness. The caller
     judges whether the time is plausible.
     """
     parse_checkpoint(checkpoint_text)
     if verifier.type != TYPE_COSIGNATURE:
-        raise Malformed("key of {verifier} is not a cosigner's", repr(verifier.name))
+        raise Malformed("key {verifier} is not a witness key", repr(verifier.name))
     if (line.name, line.key_id) != (verifier.name, verifier.key_id):
         raise VerificationError(
-            "line of {line} is not by the key {verifier}", repr(line.name), repr(verifier.name)
+            "the signature line of {line} was not made with the key {verifier}",
+            repr(line.name),
+            repr(verifier.name),
         )
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]
     if not line.is_canonical or len(signature) != SIGNATURE_BYTES or timestamp > TIMESTAMP_MAX:
         raise VerificationError("cosignature of {line} is malformed", repr(line.name))
     if not _is_signature(verifier.public_key, _message(checkpoint_text, timestamp), signature):
-        raise VerificationError("cosignature of {line} is bad", repr(line.name))
+        raise VerificationError("cosignature of {line} is invalid", repr(line.name))
     return timestamp
 
 
@@ -99,9 +101,7 @@ def cosigners(note: Note, witnesses: Mapping[KeyName, NoteVerifier]) -> dict[Key
 
 
 _is_signature = lru_cache(maxsize=CHECKED_KEPT)(is_signature)
-"""`is_signature` with a cache: a signature that is good stays good, and a bad signature stays bad."""
 
 
 def _message(checkpoint_text: str, timestamp: int) -> bytes:
-    """Return the bytes that a witness signs."""
     return f"cosignature/v1\ntime {timestamp}\n{checkpoint_text}".encode()

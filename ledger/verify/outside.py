@@ -1,4 +1,4 @@
-"""Demands the cosignatures of witnesses from outside a ledger, which an auditor names in a C2SP policy.
+"""Requires cosignatures from witnesses outside a ledger, which an auditor names in a C2SP policy.
 
 Such a witness cosigns only checkpoints that continue the last one it has seen. It knows nothing of eras: a
 new era is a new log to it, which its operator has to add.
@@ -20,7 +20,7 @@ from ledger.verify.log import LogVerifier
 from ledger.verify.report import Report, problems_of, with_problem
 
 
-def witnessed(audit: Audit, policy: Policy) -> Report:
+def require_witnesses(audit: Audit, policy: Policy) -> Report:
     """Return the report, with a problem for each log that the policy's quorum has not cosigned to its end.
 
     If the policy has ``log`` lines, the agencies of these logs need cosignatures, in their newest era, even
@@ -32,7 +32,11 @@ def witnessed(audit: Audit, policy: Policy) -> Report:
     if policy.logs and not named:
         return with_problem(report, "log.unwitnessed", Sentence("the policy names no log of this ledger"))
     for name in sorted(named - agencies.keys()):
-        report = with_problem(report, "log.unwitnessed", Sentence("no roster here has {agency}", name))
+        report = with_problem(
+            report,
+            "log.unwitnessed",
+            Sentence("the policy names {agency}, which is in no version of the roster", name),
+        )
     demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
     problems, warnings = list(report.problems), list(report.warnings)
     witnesses = {}
@@ -45,7 +49,7 @@ def witnessed(audit: Audit, policy: Policy) -> Report:
             if names := _witnesses_of(log, policy):
                 witnesses[str(log.origin)] = names
         else:
-            warnings.append(Sentence("{origin}: no outside witness was demanded", log.origin))
+            warnings.append(Sentence("{origin}: no outside witness was required for this log", log.origin))
     report = replace(report, problems=tuple(problems), warnings=tuple(warnings), witnesses=witnesses)
     is_complete = len(witnesses) == len(demanded) and len(problems) == len(audit.report.problems)
     return replace(report, completed=report.completed | {"witnesses"}) if is_complete else report
@@ -62,7 +66,7 @@ def _witnesses_of(log: LogVerifier, policy: Policy) -> tuple[str, ...]:
 def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:
     listed = policy.logs.get(str(log.origin))
     if listed is not None and [listed.public_key] != log.log_keys():
-        yield violation("checkpoint.signature", Sentence("the policy has another key for this log"))
+        yield violation("checkpoint.signature", Sentence("the policy lists a different key for this log"))
     sizes = [parse_checkpoint(signed.text).size for signed in log.notes if has_quorum(policy, signed)]
     if (size := max(sizes, default=0)) < log.end:
         text = Sentence("outside witnesses have cosigned {size} of {end} entries", size, log.end)

@@ -1,8 +1,8 @@
-"""Proves that a tree continues an earlier tree of the same ledger.
+"""Checks that a copy of a ledger continues an earlier copy.
 
-A single tree cannot show that its agencies have gone back together and signed another history. An auditor
-who has kept an earlier tree can: each state of the earlier logs must be in a branch of the new tree. That
-is not enough, because a valid repair or roster can cut entries off. So each entry must also still count.
+One copy alone cannot show that all agencies have colluded to sign a different history. An auditor who has
+kept an earlier copy can: each state of the earlier logs must be in a branch of the new copy. That is not
+enough, because a valid repair or roster can cut entries off. So each entry must also still be in the log.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def states_of(old: Audit) -> dict[str, list[Head]]:
     return {agency.agency: [log.head for log in agency.logs if log.is_whole] for agency in old.agencies}
 
 
-def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
+def compare_with_earlier(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
     """Return the report on ``new``, with a problem for each part of ``old`` that it does not continue.
 
     ``new`` must have been audited with `states_of` ``old``, and the files of ``old`` must still be readable.
@@ -43,7 +43,9 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
     witnesses = witnesses_of(cards_of([*old.agencies, *new.agencies]).values()) | named(outside)
     for before, after in zip(old.rosters, new.rosters, strict=False):
         if before.hash != after.hash:
-            text = Sentence("the earlier dossier has another roster version {version}", before.version)
+            text = Sentence(
+                "roster version {version} differs from that in the earlier dossier", before.version
+            )
             return with_problem(report, "roster.chain", text)
     if len(new.rosters) < len(old.rosters):
         text = Sentence(
@@ -64,7 +66,8 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
             else:
                 warnings.append(
                     Sentence(
-                        "{origin}: entries of the earlier dossier that no longer count are missing here",
+                        "{origin}: this copy lacks some entries of the earlier dossier, but they are no "
+                        "longer part of the log",
                         log.origin,
                     )
                 )
@@ -75,11 +78,11 @@ def continued(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> R
     return replace(report, completed=report.completed | {"since"}) if is_complete else report
 
 
-def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
-    """Yield the entry id of each leaf that counts in a log.
+def permanent_entry_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
+    """Yield the entry id of each leaf of a log that a later copy of the log must still contain.
 
-    Yield None for a leaf that no honest repair moves: an invalid leaf, or one with a card, adopt or
-    reconcile.
+    Yield None for a leaf that an honest repair would not move: an invalid leaf, or a leaf with a card, roster
+    adoption or repair record.
     """
     for branch, size in agency.counted():
         invalid = {problem.index for problem in branch.problems()}
@@ -92,14 +95,14 @@ def lasting_ids(agency: AgencyVerifier) -> Iterator[bytes | None]:
 
 
 def _removed_entries(earlier: AgencyVerifier, later: AgencyVerifier) -> list[LogProblem]:
-    """Return a problem if entries that count in ``earlier`` do not count in ``later``."""
+    """Return a problem if entries of the log ``earlier`` are no longer part of the log ``later``."""
     if earlier.log is None or later.log is None:
         return []
     last, end = earlier.counted()[-1]
     if any(size >= end and log.root_at(end) == last.root_at(end) for log, size in later.counted()):
         return []
-    count = sum(not later.has_entry(entry_id) for entry_id in filter(None, lasting_ids(earlier)))
-    text = Sentence("entries of the earlier dossier that no longer count: {number}", count)
+    count = sum(not later.has_entry(entry_id) for entry_id in filter(None, permanent_entry_ids(earlier)))
+    text = Sentence("entries of the earlier dossier that are no longer part of the log: {number}", count)
     return problems_of(str(last.origin), [violation("log.shortened", text)] if count else [])
 
 
@@ -130,14 +133,15 @@ def _lost_branches(earlier: AgencyVerifier, later: AgencyVerifier) -> Iterator[t
         has_gone_on = later.log is not None and later.log.origin.era > head.era
         if has_gone_on or (proven and not any(_begins_with(log, branch.head) for branch in proven)):
             text = Sentence(
-                "the agency had signed {size} entries with root {root}, and has signed another history since",
+                "the agency had signed {size} entries with root {root}, and has since signed a different "
+                "history",
                 head.size,
                 head.root.hex(),
             )
             yield log, violation("log.rewritten", text)
         else:
             text = Sentence(
-                "the earlier dossier has {size} entries of this log, and this has fewer", head.size
+                "the earlier dossier has {size} entries of this log, but this copy has fewer", head.size
             )
             yield log, violation("log.missing", text)
 
@@ -155,8 +159,8 @@ def _double_cosigners(
 ) -> tuple[str, ...]:
     """Return the witnesses that cosigned both a lost state of a branch and the history that replaces it.
 
-    A checkpoint from before the two histories diverge convicts nobody. Witnesses are compared by name,
-    because they may have changed their keys.
+    A checkpoint from before the two histories diverge proves nothing against a witness. Witnesses are
+    compared by name, because they may have changed their keys.
     """
     root_at, era = cache(_root_at), lost.origin.era
     proven = [branch for branch in later.logs if branch.is_whole and branch.origin.era >= era]
