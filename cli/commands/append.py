@@ -57,8 +57,8 @@ def append_command(
 ) -> None:
     """Record one fact about one pupil.
 
-    pledger kinds lists the kinds and their fields, and pledger pupils the local ids. In a terminal the
-    command asks for what is missing.
+    To see the kinds of records and their fields, use pledger kinds. To see the pupils' local ids, use pledger
+    pupils. In a terminal the command asks for any missing values.
     """
     draft = _draft(session, kind_name, clean(pupil), cells)
     confirmed += (PUPIL_LEFT,) if draft.local_id in left else ()
@@ -83,7 +83,9 @@ def _draft(session: Session, kind_name: str, local_id: str, cells: Mapping[str, 
         kind_name = kind_name or ask_kind(session.record_schema)
         local_id = local_id or ask_pupil(session.register)
     if not (kind_name and local_id):
-        raise Usage("name the kind and the pupil: pledger append KIND --pupil LOCAL_ID FIELD=VALUE...")
+        raise Usage(
+            "specify the kind of record and the pupil: pledger append KIND --pupil LOCAL_ID FIELD=VALUE..."
+        )
     kind = kind_named(session.record_schema, kind_name)
     if output.is_attended() and local_id in session.register.pupils:
         return ask_draft(session, kind, local_id, cells)

@@ -40,17 +40,26 @@ def _parse_person(context: click.Context, option: click.Parameter, typed: str | 
 
 
 @command("colleagues", "pledger staff colleagues", "pledger staff colleagues --join --folder .")
-@click.option("--join", is_flag=True, help="Print a check code, by which a colleague adds you.")
+@click.option("--join", is_flag=True, help="Print a check code that a colleague can use to add you.")
 @click.option(
     "--add", metavar="CODE|KEY", callback=_parse_person, help="Add the colleague with this check code or key."
 )
-@click.option("--name", default="", help="What to call that colleague here.")
-@click.option("--names-only", is_flag=True, help="Send that colleague names and classes, but no records.")
-@click.option("--remove", metavar="CODE|KEY", callback=_parse_person, help="Send this colleague nothing new.")
+@click.option("--name", default="", help="The name to show for the colleague whom you add.")
+@click.option(
+    "--names-only",
+    is_flag=True,
+    help="Send the added colleague only pupils' names and classes, and no records.",
+)
+@click.option(
+    "--remove",
+    metavar="CODE|KEY",
+    callback=_parse_person,
+    help="Stop sending data to the colleague with this check code or key.",
+)
 @click.option(
     "--folder",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
-    help="A folder that the colleagues' computers see too.",
+    help="A shared folder that your colleagues' computers can also access.",
 )
 @with_session
 def colleagues_command(
@@ -62,10 +71,11 @@ def colleagues_command(
     remove: str | bytes | None,
     folder: Path | None,
 ) -> None:
-    """List or change the colleagues, and exchange names and entries with them.
+    """List, add or remove colleagues, and exchange pupils' names and signed entries with them.
 
-    The newcomer types --join and reads the check code out, and one colleague adds that code. With keys
-    instead, each of the two adds the other. A feed gets the class register, and no records.
+    The new member of staff uses --join and reads out the check code; one colleague then enters that code with
+    --add. If you use public keys instead of a code, each of you must add the other. An automatic import (a
+    feed) receives only the class register, and no records.
     """
     if names_only and not add:
         raise Usage("--names-only works only together with --add")
@@ -119,7 +129,7 @@ def _show_colleagues(session: Session, taken: int) -> None:
         *(f"{one.key.hex()}  {one.name}" for one in known.all),
         *(
             say(
-                "{code}  {name}: no answer yet; the last day is {day}",
+                "{code}  {name}: no answer yet; the code is valid until {day}",
                 one["check_code"],
                 one["name"],
                 one["until"],

@@ -20,7 +20,7 @@ from ledger.schema.record_types import school_year
 from pledger.base.files import hash_file
 from pledger.drafts.cells import clean
 from pledger.drafts.values import value_of
-from pledger.errors import Usage
+from pledger.errors import Undone, Usage
 from pledger.i18n import headings, say, translated
 from pledger.protocol.messages import Unreachable
 from pledger.spoken import spoken, value_text
@@ -56,32 +56,39 @@ MODEL = "model"
     "--year-of-study",
     "level",
     type=click.IntRange(min=0),
-    help="For a new class whose name is not like 10A; 0 for pre-school.",
+    help="The year of study of a new class, if its name does not show it as 10A does; 0 for pre-school.",
 )
-@click.option("--since", type=ISO_DATE, help="The first day in this class. Nothing earlier can be recorded.")
-@click.option("--how", type=click.Choice(get_args(EntryType)), help="How the pupil came into this class.")
+@click.option(
+    "--since",
+    type=ISO_DATE,
+    help="The pupil's first day in this class. Nothing dated earlier can be recorded.",
+)
+@click.option("--how", type=click.Choice(get_args(EntryType)), help="How the pupil joined this class.")
 @click.option(
     "--second-number",
     metavar="NUMBER",
     default="",
-    help="A further number, such as the state's, by which files can name the pupil.",
+    help="An additional number, such as a national pupil number, that identifies the "
+    "pupil in imported files.",
 )
 @click.option(
     "--notice",
     type=ADDRESS,
     metavar="FILE|model",
-    help="The notice that the family was given: your own file, or the model notice.",
+    help='The privacy notice that the family was given: your own file, or "model" for the model notice.',
 )
 @click.option("--shown-on", type=ISO_DATE, help="The day on which the family was given the notice.")
 @click.option(
-    "--print-notice", is_flag=True, help="Print the model notice with the school's name, and enrol nobody."
+    "--print-notice",
+    is_flag=True,
+    help="Only print the model privacy notice with the school's name; do not enrol anybody.",
 )
 @click.option(
     "--confirm",
     "confirmed",
     type=click.Choice(CHILD_DOUBTS),
     multiple=True,
-    help="Answer a question about the pupil with yes, such as that about a namesake.",
+    help="Confirm that a pupil with a known name is a different child, or that a former pupil is returning.",
 )
 @offline_option
 @with_session
@@ -102,12 +109,13 @@ def enrol_command(
 ) -> None:
     """Enrol one pupil. LOCAL_ID is the school's own number for the pupil.
 
-    The family must get a notice first. In a terminal the command asks for what is missing, shows what it will
-    sign, and asks whether they have got the notice. A script names --since, --how, --notice and --shown-on.
-    Name, class and numbers stay on this computer. For a whole class use pledger import.
+    The family must be given a privacy notice first. In a terminal the command asks for any missing values,
+    asks whether the family has the notice, and shows the enrolment before you sign it. In a script, specify
+    --since, --how, --notice and --shown-on. The pupil's name, class and numbers stay on this computer. To
+    enrol a whole class, use pledger import.
 
-    A local id belongs to one child for ever. A pupil who has left and comes back gets a new portfolio, and
-    the family needs a new slip.
+    A local id can never be reused for another child. A pupil who leaves and later returns gets a new
+    portfolio, and the family needs a new slip.
     """
     if not offline:
         await_own_node(session.workspace)
@@ -116,12 +124,13 @@ def enrol_command(
         output.show({"text": model.text, "sha256": model.hash.hex()}, *model.text.splitlines())
         return
     if local_id is None or name is None or class_name is None:
-        raise Usage('name the pupil and the class, such as: pledger enrol p1 "Ada Byron" --class 10A')
+        raise Usage('specify the pupil and the class, for example: pledger enrol p1 "Ada Byron" --class 10A')
     is_asked = notice is None or shown_on is None
     if is_asked and not output.is_attended():
         raise Usage(
-            "there is no terminal to ask whether the family has got the notice: add --shown-on DATE, and "
-            "--notice FILE or --notice model (pledger enrol --print-notice prints that text)"
+            "cannot ask whether the family has received the privacy notice, because there is no terminal: "
+            "add --shown-on DATE, and either --notice FILE or --notice model (to see the model notice, use "
+            "pledger enrol --print-notice)"
         )
     shown, notice_file = _notice(session, notice, shown_on or session.now().date(), offline=offline)
     newcomer = _newcomer(session, (clean(local_id), clean(name), clean(class_name)), level, since, how, shown)
@@ -156,7 +165,10 @@ def _newcomer(
         since, how = since or _ask_first_day(), how or _ask_entry_type()
     level_text = default_level(session.register, class_name) if level is None else str(level)
     if is_new and not level_text:
-        raise Usage("«{name}» needs its year of study: add --year-of-study, 0 for pre-school", class_name)
+        raise Usage(
+            "the year of study of class «{name}» is unknown: add --year-of-study (0 for pre-school)",
+            class_name,
+        )
     usual_day = min(_start_of_school_year(session.now().date()), notice.shown_on)
     child = Newcomer(
         *names, since=since or usual_day, how=how or _usual_entry(level_text, known), class_level=level
@@ -168,7 +180,11 @@ def _newcomer(
     if is_new and assumed:
         options = " ".join(assumed)
         output.remark(
-            say("warning: assuming {options}. Give the true values: the next release requires them", options)
+            say(
+                "warning: assuming {options}. Specify the actual values: the next release will require "
+                "these options",
+                options,
+            )
         )
     return child
 
@@ -191,16 +207,38 @@ def _sign(
         record_enrolment(session, enrolment, plan, offline=offline)
         lines = [say("{name} is enrolled already.", enrolment.children[0].pupil.name)]
         output.show(
-            {"enrolled": 0}, *lines, *([say("The second number is saved.")] if enrolment.numbered else [])
+            {"enrolled": 0},
+            *lines,
+            *([say("The pupil's second number has been saved.")] if enrolment.numbered else []),
         )
         return
     table = _signed_values(enrolment, notice, notice_file)
-    if is_asked and not output.ask_yes(say("Has the family been given this notice?"), table):
-        raise Usage("nothing was signed: give the family the notice first. It is in {path}", notice_file)
+    if is_asked:
+        _confirm(table, notice_file)
     recording = record_enrolment(session, enrolment, plan, offline=offline)
     answer = answer_of(recording)
-    parts = answer.parts if is_asked else (table, *answer.parts)
+    parts = answer.parts
+    if recording.recorded and not (recording.unsent or recording.errors):
+        name, count = enrolment.chosen[0].pupil.name, recording.recorded
+        parts = (
+            say(
+                "Enrolled {name} ({count} record).", name, count, plural="Enrolled {name} ({count} records)."
+            ),
+        )
+    parts = parts if is_asked else (table, *parts)
     output.show_answer(replace(answer, parts=parts), enrolled=int(not recording.is_refused))
+
+
+def _confirm(values: Table, notice_file: Path) -> None:
+    """Ask about the notice, and then separately about the values. Raises unless both answers are yes."""
+    where = say("The privacy notice is in {path}", notice_file)
+    if not output.ask_yes(say("Has the family been given this notice?"), where):
+        raise Usage(
+            "nothing was signed: give the family the privacy notice first. The notice is in {path}",
+            notice_file,
+        )
+    if not output.ask_yes(say("Sign this enrolment?"), values):
+        raise Undone("not confirmed: nothing was signed")
 
 
 def _ask(question: str, choices: Mapping[str, str]) -> str:
@@ -214,7 +252,9 @@ def _ask_level(session: Session, class_name: str) -> int:
     """Return the year of study of a class, and ask for it unless its pupils or its name state it."""
     level = level_of_class(session.register.pupils.values(), class_name)
     while not level.isdecimal():
-        level = _ask(say("Which year of study is {name}? (a number, 0 for pre-school)", class_name), {})
+        level = _ask(
+            say("Which year of study is class {name} in? (a number, 0 for pre-school)", class_name), {}
+        )
     return int(level)
 
 

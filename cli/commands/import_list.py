@@ -45,31 +45,46 @@ from pledger.errors import Usage
     "assignments",
     multiple=True,
     metavar="FIELD=VALUE",
-    help="An answer about the file; may be repeated. See above.",
+    help="Answer a question about the file, as described above; may be repeated.",
 )
 @click.option(
-    "--reading", type=FILE, help="Map the columns as --save-reading has written it, and ask nothing."
+    "--reading",
+    type=FILE,
+    help="Use a column mapping that was saved with --save-reading, and ask no questions about the file.",
 )
 @click.option(
-    "--save-reading", type=FILE, help="Write the mapping of the columns, for files with the same header."
+    "--save-reading",
+    type=FILE,
+    help="Save the column mapping to a file, to reuse it for files with the same header.",
 )
-@click.option("--notice-file", type=FILE, help="For a class list: the notice that the families were shown.")
+@click.option(
+    "--notice-file", type=FILE, help="For a class list: the privacy notice that the families were shown."
+)
 @click.option("--notice-hash", type=HEX32, help="The SHA-256 of the notice, instead of its file.")
-@click.option("--shown-on", type=ISO_DATE, help="The day on which the families were shown it.")
+@click.option("--shown-on", type=ISO_DATE, help="The day on which the families were shown the notice.")
 @click.option(
     "--notice-lang", default="", help="Language of the notice. Default: ru under Russian law, else en."
 )
 @skip_bad_option
-@click.option("--unattended", is_flag=True, help="Run as a feed from the school's own system. See above.")
 @click.option(
-    "--source", default="", metavar="NAME", help="For a feed: the name of this export, the same in each run."
+    "--unattended",
+    is_flag=True,
+    help="Run as a feed: an automatic import from the school's own system. See above.",
 )
-@click.option("--until", type=ISO_DATE, help="For a feed: the last day on which it signs.")
+@click.option(
+    "--source",
+    default="",
+    metavar="NAME",
+    help="With --unattended: a name for the data source. Use the same name in every run.",
+)
+@click.option(
+    "--until", type=ISO_DATE, help="With --unattended: the last day on which the import may sign records."
+)
 @click.option(
     "--corrections",
     type=click.IntRange(min=1),
     metavar="COUNT",
-    help="For a feed: confirm exactly so many corrections.",
+    help="With --unattended: approve the pending corrections, if there are exactly this many.",
 )
 @correct_option
 @again_option
@@ -86,27 +101,30 @@ def import_command(
     corrections: int | None,
     **typed: Any,
 ) -> None:
-    """Record a file as the school's program saved it: marks, awards, attendance, courses, or a class list.
+    """Import a file exported from the school's software: marks, awards, attendance, courses, or a class list.
 
-    You say what to record and what each column is; all other columns are ignored. Nothing is taken from a
-    title. The command shows this form once, prints the options that repeat it, and asks whether to sign. The
-    columns are remembered for files with exactly the same header. A file that has only pledger's own field
-    names, and all values, needs no answer. What is recorded already is left alone, so a file may be imported
-    twice. Without a terminal, answers come from --set or --reading, and --yes must be given.
+    You choose what to record and what each column contains; all other columns are ignored, and so is the
+    table's title. The command asks these questions once, prints the options that would give the same answers,
+    and asks whether to sign. It remembers the columns for files with exactly the same header. No questions
+    are asked if a file uses only pledger's own field names and has all required values. Existing records are
+    not changed, so it is safe to import a file twice. Without a terminal, give the answers with --set or
+    --reading, and add --yes.
 
-    FILE is XLSX, XLS, ODS, CSV or a saved web page. Nothing is taken that is hidden or struck out. The exit
+    FILE is XLSX, XLS, ODS, CSV or a saved web page. Hidden and struck-out cells are not imported. The exit
     code is 3 if the file has nothing to record.
 
-    --set fills in the form. For the file: kind=enrolment, term=q1, or any other field; columns=exact accepts
-    the columns whose headers match exactly. For a sheet: names=B,C, marks=D-F, first=6, last=30, header=4-5,
-    headings=class, turned=yes, split=12, hidden=yes, table=-. For a column, a row or a word: column:C=class,
-    term:D=q2, order:E=day, line:12=-, pupil:12=7a-01, value:2+=2, class_level:7a=7. Write 2! before a place
-    in the second sheet: term:2!=q3, column:2!C=-. The answer - leaves something out.
+    --set answers a question in advance. For the whole file: kind=enrolment, term=q1, or any other field;
+    columns=exact accepts the columns whose headers are recognised. For a sheet: names=B,C, marks=D-F,
+    first=6, last=30, header=4-5, headings=class, turned=yes, split=12, hidden=yes, table=-. For a column, a
+    row or a word: column:C=class, term:D=q2, order:E=day, line:12=-, pupil:12=7a-01, value:2+=2,
+    class_level:7a=7. To refer to the second sheet, write 2! before the row or column: term:2!=q3,
+    column:2!C=-. A dash (-) as the value means "leave it out".
 
-    With --unattended and --source, a key with the role feed signs what is new or changed since its last run,
-    and leaves all else to the clerk's office. FILE is a table with --reading, or else JSON Lines; - is
-    standard input. A school year, term or day in --set needs --until. The exit code is 6 if FILE is empty or
-    unreadable, or after that day.
+    With --unattended and --source, a key with the role "feed" signs the rows that are new or changed since
+    the last run. Any row that needs a decision is passed to the clerk in pledger office. FILE is a table if
+    you give --reading, and JSON Lines otherwise; use - for standard input. If --set gives a school year, term
+    or date, --until is required. The exit code is 6 if FILE is empty or unreadable, or if the --until date
+    has passed.
     """
     from cli.terminal import feed_run, import_dialog, prompts
 
@@ -116,7 +134,7 @@ def import_command(
         with prompts.open_session(home, passphrase_file, exchanges=False) as session:
             feed_run.run_and_report(session, export, options, corrections)
     elif source or until or corrections:
-        raise Usage("--source, --until and --corrections are for a feed: add --unattended")
+        raise Usage("--source, --until and --corrections apply only to an automatic import: add --unattended")
     else:
         with prompts.open_session(home, passphrase_file) as session:
             import_dialog.import_file(session, options)

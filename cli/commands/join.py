@@ -61,15 +61,22 @@ OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_
 @passphrase_option
 @new_agency_options
 @click.option(
-    "--wait/--no-wait", default=None, help="Whether an agency waits for the votes; in a terminal it does."
+    "--wait/--no-wait",
+    default=None,
+    help="When joining as an agency: wait until the other agencies have voted. Default: wait in a terminal.",
 )
 @click.option(
-    "--recovery-code", metavar="CODE", help="For the second agency: what the key's holder has read out."
+    "--recovery-code",
+    metavar="CODE",
+    help="When joining as the second agency: the check code that the holder of the recovery key read out to "
+    "you.",
 )
 @root_key_option
 @yes_option
 @click.option(
-    "--recovery", is_flag=True, help="Make the recovery key for a ledger of two agencies, as an outsider."
+    "--recovery",
+    is_flag=True,
+    help="Create the recovery key for a ledger of two agencies. Its holder must belong to neither agency.",
 )
 def join(
     invitation: str,
@@ -82,17 +89,20 @@ def join(
     recovery: bool,
     **typed: Any,
 ) -> None:
-    """Ask to join a ledger by an invitation: as staff of a school, or as an agency.
+    """Use an invitation to apply to join a ledger, as a member of school staff or as an agency.
 
-    The command makes your keys, and prints a check code. Read the code out to those who admit you.
+    The command creates your keys and prints a check code. Read the code out to whoever is admitting you.
 
-    Type the command again to go on after an interruption. Staff also type it to fetch the node's new keys, or
-    with a new address of the node in place of the invitation.
+    If the command is interrupted, run it again to continue. Staff can also run it again to fetch the node's
+    new keys. If the node has moved, give its new address instead of the invitation.
     """
     is_staff = bool(school or issuer)
     is_agency = any(typed[name] for name in OF_AGENCIES)
     if is_staff + is_agency + recovery > 1:
-        raise Usage("join in one way: with --school or --issuer, with --agency, or with --recovery")
+        raise Usage(
+            "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
+            "the holder of the recovery key (--recovery)"
+        )
     is_unfinished = (typed["directory"] / REQUEST_FILE).exists()
     if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
@@ -137,7 +147,11 @@ def _join_as_staff(
         with output.progress() as progress:
             standing = standing_of(workspace, node, progress, output.remark)
         if standing == "revoked":
-            raise Conflict("the key in {home} was revoked for good: pledger staff lost", home)
+            raise Conflict(
+                "the key in {home} has been permanently revoked. For the next steps, type: pledger staff "
+                "lost",
+                home,
+            )
         is_granted = standing == "granted"
     code = (
         None
@@ -162,11 +176,11 @@ def _reconnect(
 def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:
     """Print a workspace's ledger and agency, and the check code if the key waits for rights."""
     settings = workspace.settings
-    steps = [say("The registrar has given your key its rights. You can begin.")]
+    steps = [say("The registrar has given you your rights. You can start work.")]
     if code is not None:
         steps = [
             say("Check code: {code}", code),
-            say("Read it out to the registrar, who types pledger admit."),
+            say("Read this code out to the registrar, who will enter it in pledger admit."),
         ]
     output.show(
         {

@@ -24,13 +24,13 @@ from pledger.workspace.sync.session import Session
 @click.argument("words", metavar="[NAME|CLASS|LOCAL_ID]", nargs=-1)
 @with_session
 def pupils_command(session: Session, words: tuple[str, ...]) -> None:
-    """List the pupils in this computer's class register, or search for some. Needs no network."""
+    """List or search the pupils in this computer's class register. Works offline."""
     everybody = session.register.pupils.values()
     found = search_pupils(everybody, " ".join(words)) if words else everybody
     pupils = in_order(found)
     rows = [(" · ".join(pupil.numbers), pupil.name, pupil.class_name, _state_text(pupil)) for pupil in pupils]
     nobody = (
-        say("Nobody is found.")
+        say("No pupils found.")
         if everybody
         else say(
             "The class register on this computer is empty. If a colleague has enrolled the pupils, see "
@@ -47,7 +47,7 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
 def kinds_command(kind_name: str | None, home: Path) -> None:
     """List the kinds of records that staff can append, or the fields of one kind. Needs no passphrase.
 
-    With --json each kind comes as a JSON Schema.
+    With --json each kind is printed as a JSON Schema.
     """
     record_schema = open_workspace(home).record_schema()
     schemas = fact_schemas(record_schema)
@@ -56,7 +56,7 @@ def kinds_command(kind_name: str | None, home: Path) -> None:
             (name, spoken("title", name), " ".join(schema["required"])) for name, schema in schemas.items()
         ]
         table = Table(columns=headings(["kind", "meaning", "required"]), rows=rows)
-        output.show({"kinds": schemas}, table, say("All fields of a kind: pledger kinds KIND"))
+        output.show({"kinds": schemas}, table, say("To see all fields of a kind, type: pledger kinds KIND"))
         return
     kind = kind_named(record_schema, kind_name)
     fields = [
@@ -79,7 +79,7 @@ def _state_text(pupil: Pupil) -> str:
         return say("enrolled twice: see {local_id}", pupil.alias_of)
     if pupil.left:
         return say("left: {left}", pupil.left)
-    return say("the family wants only what a law requires") if pupil.is_declined else ""
+    return say("the family allows only records required by law") if pupil.is_declined else ""
 
 
 def _pupil_value(pupil: Pupil) -> dict[str, Any]:

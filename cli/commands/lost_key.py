@@ -39,15 +39,15 @@ from pledger.workspace.sync.lost_key import SuspectEntries, find_suspect_entries
     "pledger staff lost",
     "pledger staff lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
 )
-@click.option("--key", type=HEX32, help="The lost public key, if it is not that of this workspace.")
+@click.option("--key", type=HEX32, help="The lost public key. Default: the key of this workspace.")
 @click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
 @click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
 @home_option
 def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool, home: Path) -> None:
-    """Say what to do when a passphrase is forgotten or a computer with a key is gone.
+    """Show what to do if you have forgotten a passphrase, or a computer with a key is lost or stolen.
 
-    It needs no passphrase. With --since it asks the node from which place in the log the key's entries are
-    suspect.
+    No passphrase is needed. With --since the command searches the node's log for the point from which the
+    key's entries are suspect.
     """
     workspace = open_workspace(home)
     own_key = workspace.public_key()
@@ -72,9 +72,11 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
         *(
             [
                 say(
-                    "since that day the key wrote {count} entry; they stay valid and are marked",
+                    "the key has signed {count} entry since that day; it stays valid, but will be marked as "
+                    "suspect",
                     written.count,
-                    plural="since that day the key wrote {count} entries; they stay valid and are marked",
+                    plural="the key has signed {count} entries since that day; they stay valid, but will be "
+                    "marked as suspect",
                 )
             ]
             if written
@@ -83,15 +85,17 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
         *(
             [
                 say(
-                    "{count} entry was not accepted yet; only this key can open it",
+                    "{count} entry in the outbox has not been accepted by the node, and cannot be decrypted "
+                    "without the lost key",
                     unsent,
-                    plural="{count} entries were not accepted yet; only this key can open them",
+                    plural="{count} entries in the outbox have not been accepted by the node, and cannot be "
+                    "decrypted without the lost key",
                 )
             ]
             if unsent
             else []
         ),
-        *([say("archived in {path}", kept)] if kept else []),
+        *([say("the workspace was archived in {path}", kept)] if kept else []),
         Table(
             columns=headings(["who", "what", "command"]),
             rows=[(say_word("who", who), what, typed) for who, what, typed in steps],
@@ -109,7 +113,10 @@ def _find_entries_of(workspace: WorkspaceFolder, lost: bytes, since: datetime.da
             return find_suspect_entries(workspace.target(), lost, since, progress)
     except LedgerError as error:
         output.remark(
-            say("the log could not be read, so the place is not known: {problem}", translated(str(error)))
+            say(
+                "the log could not be read, so the first suspect entry is unknown: {problem}",
+                translated(str(error)),
+            )
         )
         return None
 
@@ -123,16 +130,16 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
             say("revokes the key at once"),
             f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
         ),
-        ("you", say("make a new key, on a clean computer"), f"pledger join INVITATION {unit}"),
-        ("registrar", say("grants the new key"), "pledger admit CODE"),
+        ("you", say("create a new key on a computer that you trust"), f"pledger join INVITATION {unit}"),
+        ("registrar", say("grants rights to the new key"), "pledger admit CODE"),
         (
             "you",
-            say("name the shared folder, and read your check code out to a colleague"),
+            say("choose the shared folder, and read your check code out to a colleague"),
             "pledger staff colleagues --join --folder FOLDER",
         ),
         (
             "colleague",
-            say("types the code, and so gives names and records to the new key"),
+            say("enters your code, which sends the pupils' names and records to your new key"),
             "pledger staff colleagues --add CODE",
         ),
         (

@@ -43,18 +43,34 @@ from pledger.workspace.sync.session import Session
 )
 @click.option("--year", required=True, metavar="YEAR", help="The school year, such as 2026/2027.")
 @click.option("--term", required=True, metavar="TERM", help="The term, such as q1, t1 or year.")
-@click.option("--scale", required=True, metavar="SCALE", help="The scale; see pledger kinds subject_result.")
 @click.option(
-    "--class", "names", multiple=True, metavar="CLASS", help="May be repeated. Default: all classes."
+    "--scale",
+    required=True,
+    metavar="SCALE",
+    help="The marking scale. For a list, see pledger kinds subject_result.",
+)
+@click.option(
+    "--class",
+    "names",
+    multiple=True,
+    metavar="CLASS",
+    help="A class to make marksheets for; may be repeated. Default: all classes.",
 )
 @click.option(
     "--subject",
     "subjects",
     multiple=True,
     metavar="SUBJECT",
-    help="May be repeated. Default: those in which the class has marks that year.",
+    help="A subject to make marksheets for; may be repeated. Default: all subjects in which the class has "
+    "marks that year.",
 )
-@click.option("-o", "target", required=True, type=FILE, help="A new file: .zip, or .xlsx for one marksheet.")
+@click.option(
+    "-o",
+    "target",
+    required=True,
+    type=FILE,
+    help="The file to create: .zip, or .xlsx for a single marksheet.",
+)
 @with_session
 def save_command(
     session: Session,
@@ -112,7 +128,7 @@ def _check_among(option: str, typed: str, known: Sequence[str]) -> None:
 def sign_command(session: Session, files: tuple[Path, ...], **options: bool) -> None:
     """Sign the marks in returned marksheets, all under one signature.
 
-    Each file and each mark that cannot be taken is named. What is recorded already is left alone.
+    The command lists every file and mark that cannot be imported. Existing records are not changed.
     """
     returned = [ImportedFile(name=path.name, data=read_bytes(path)) for path in files]
     sign_returned(session, returned, SigningOptions(**options))

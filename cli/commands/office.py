@@ -14,19 +14,25 @@ from pledger.i18n import say
 
 
 @command("office", "pledger office", "pledger office --no-browser")
-@click.option("--no-browser", is_flag=True, help="Only print the address; it opens the pages once.")
+@click.option(
+    "--no-browser",
+    is_flag=True,
+    help="Print the address instead of opening a browser. The address can be used only once.",
+)
 @home_option
 def office_command(no_browser: bool, home: Path) -> None:
     """Do the work of a school office in the browser: lists, pupils, slips, and checking files.
 
-    The pages come from this computer, and only this computer can open them. If the office runs already, the
-    command opens it again.
+    The pages are served by this computer, and cannot be opened from any other. If the office is already
+    running, the command opens it in the browser again.
     """
 
     def show(address: str) -> None:
         """Open the address in the browser, or print it if no browser is wanted or found."""
         if no_browser or not show_in_browser(address):
-            output.remark(say("Open this address in the browser; it works once: {address}", address))
+            output.remark(
+                say("Open this address in your browser (it can be used only once): {address}", address)
+            )
 
     run_office(home, now, show)
 

@@ -44,15 +44,22 @@ PROOF_BYTES_MAX = 2 * 1024 * 1024
     "pledger outbox wait award.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger LEDGER_ID",
 )
 @click.argument("entry", metavar="ENTRY|FILE")
-@click.option("-o", "target", required=True, type=FILE)
-@click.option("--timeout", "timeout_s", type=float, default=TIMEOUT_S, show_default=True, help="Seconds.")
-@click.option("--node", "url", help="The agency's node; otherwise that of the workspace.")
-@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id; otherwise that of the workspace.")
+@click.option("-o", "target", required=True, type=FILE, help="The file in which to save the receipt.")
+@click.option(
+    "--timeout",
+    "timeout_s",
+    type=float,
+    default=TIMEOUT_S,
+    show_default=True,
+    help="How long to wait, in seconds.",
+)
+@click.option("--node", "url", help="The URL of the agency's node. Default: the workspace's node.")
+@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Default: the workspace's ledger.")
 @home_option
 def wait(
     entry: str, target: Path, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
 ) -> None:
-    """Wait until a quorum of the agencies has cosigned an entry, and write the certified receipt.
+    """Wait until enough agencies have cosigned an entry, and save the certified receipt.
 
     ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
     may also be the output file.
@@ -97,7 +104,7 @@ def _entry_id(entry: str, home: Path) -> bytes:
     if path.is_file():
         leaf = parse_proof(read_file(path, bytes_max=PROOF_BYTES_MAX)).extra
         if leaf is None:
-            raise Usage("{path} does not say which entry it is for: give the entry id", path)
+            raise Usage("the receipt {path} does not identify its entry: specify the entry id instead", path)
         return parse_leaf(leaf).header.entry_id
     if len(entry) == 64:
         return HEX32.convert(entry, None, None)
@@ -123,17 +130,17 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
     if len(roster.agencies) == 1:
         return [
             say(
-                "wrote {path}: entry {index}; in a ledger of one agency nobody cosigns, so this "
-                "receipt is final",
-                target,
+                "saved the receipt for entry {index} in {path}. It is final, because this ledger has no "
+                "other agency that could cosign it",
                 place.index,
+                target,
             )
         ]
     names = ", ".join(place.cosigned) or "-"
     if place.is_certified:
         return [
             say(
-                "wrote {path}: entry {index} is certified, cosigned by {agencies}",
+                "saved the receipt in {path}: entry {index} is certified, cosigned by {agencies}",
                 target,
                 place.index,
                 names,
@@ -142,12 +149,16 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
     missing = ", ".join(place.missing)
     return [
         say(
-            "not certified yet: {count} of {needed} have cosigned ({agencies}); not yet: {missing}. The "
-            "entry is in the log and is not lost",
+            "not certified yet: {count} of the {needed} required agencies have cosigned ({agencies}); "
+            "waiting for {missing}. The entry is in the log and is not lost",
             len(place.cosigned),
             roster.quorum,
             names,
             missing,
         ),
-        say("the receipt so far is in {path}; to keep waiting: pledger outbox wait {path} -o {path}", target),
+        say(
+            "the uncertified receipt is saved in {path}; to keep waiting, type: pledger outbox wait {path} "
+            "-o {path}",
+            target,
+        ),
     ]

@@ -39,10 +39,10 @@ from pledger.workspace.sync.session import Session
 @click.argument("folder", type=FOLDER)
 @with_session
 def backup_command(session: Session, folder: Path) -> None:
-    """Save key, class register and signed lists as one encrypted file in a folder.
+    """Back up your key, the class register and the signed lists as one encrypted file in a folder.
 
-    Do this every week. The agency's node has to answer. 15 to 30 days after the node has erased a record, a
-    backup gives back only the names.
+    Do this every week. The agency's node must be reachable. Backups expire: 15 to 30 days after the node
+    erases a record, older backups can restore only the pupils' names.
     """
     path = make_backup(session, folder)
     output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
@@ -54,17 +54,17 @@ def backup_command(session: Session, folder: Path) -> None:
 @click.option(
     "--backup-passphrase-file",
     type=EXISTING_FILE,
-    help="File with the passphrase of a backup by another key.",
+    help="File with the backup's passphrase, if the backup was made with a different key.",
 )
 @home_option
 @passphrase_option
 def restore_command(
     backup: Path, url: str, backup_passphrase_file: Path | None, home: Path, passphrase_file: Path | None
 ) -> None:
-    """Put a backup back: after damage, on a new computer, or for a new key.
+    """Restore a backup: after damage, on a new computer, or for a new key.
 
-    FILE may be a folder: then its newest backup is taken. Lists and pupils that are in the workspace stay.
-    The agency's node has to answer, because erased records must not come back.
+    If FILE is a folder, the newest backup in it is used. Lists and pupils that are already in the workspace
+    are kept. The agency's node must be reachable, so that erased records are not restored.
     """
     restorer = Restorer(
         home=home,
@@ -84,7 +84,7 @@ def restore_command(
 COMMANDS = [
     group(
         "staff",
-        "Staff keys: grant and revoke, list; what to do when one is lost.",
+        "Manage staff keys: list, grant and revoke rights, back up, and deal with a lost key.",
         backup_command,
         restore_command,
     )

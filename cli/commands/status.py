@@ -44,10 +44,10 @@ _Found: TypeAlias = tuple[str, Section, NodeStatus | None]
 @directory_option
 @passphrase_option
 def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
-    """Say how things stand on this computer: node, agencies, what waits, and when rights end.
+    """Show the status of the node, the agencies and unsent entries, and when your rights expire.
 
-    Asks nothing and changes nothing. The last day of your own rights is shown only with the passphrase, from
-    a file or the environment.
+    The command asks no questions and changes nothing. It shows when your rights expire only if your
+    passphrase is given in a file or in the environment.
 
     Exit code 0: healthy; 3: something needs attention.
     """
@@ -78,13 +78,17 @@ def _show(found: dict[str, _Found]) -> None:
         if node is not None:
             nodes[node.ledger_id, node.agency] = node
     parts += [part for node in nodes.values() for part in agency_parts(node)]
-    output.show(value, *parts, *([] if nodes else [say("The agencies are not shown without the node.")]))
+    output.show(
+        value,
+        *parts,
+        *([] if nodes else [say("The status of the agencies is unknown, because no node could be reached.")]),
+    )
     if not is_healthy:
         output.finish(output.INCOMPLETE)
 
 
 def _show_next_steps(home: Path, directory: Path) -> None:
-    steps = [*next_steps(home), (say("Operator: name the agency's folder"), "pledger status --dir FOLDER")]
+    steps = [*next_steps(home), (say("Operator: specify the agency's folder"), "pledger status --dir FOLDER")]
     output.show(
         {"healthy": True, "workspace": None, "agency": None, "next": steps_value(steps)},
         say("There is no staff workspace in {home}, and no agency in {directory}.", home, directory),
@@ -127,7 +131,7 @@ def _fetch_own_status(workspace: WorkspaceFolder) -> NodeStatus:
     with HttpClient(settings.url, LOOK_TIMEOUT_S) as client:
         status = parse_status(client.run(fetch_json("/v1/status")))
     if (status.ledger_id, status.agency) != (settings.ledger_id, settings.agency):
-        raise Unreachable("the node of another agency or ledger answers at {url}", settings.url)
+        raise Unreachable("the node at {url} belongs to another agency or ledger", settings.url)
     return status
 
 
@@ -138,20 +142,20 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
     waiting, refused = stages["waiting"], stages["refused"]
     uncertified = stages["accepted"] if has_witnesses else 0
     lines = [
-        (waiting, say("Entries that wait to be sent: {entries}. Type: pledger outbox send", waiting)),
+        (waiting, say("Entries waiting to be sent: {entries}. Type: pledger outbox send", waiting)),
         (refused, say("Entries that the node has refused: {entries}. See why: pledger outbox list", refused)),
         (
             uncertified,
             say(
-                "Accepted entries without a certified receipt here: {entries}. Fetch the receipts: pledger "
-                "outbox send",
+                "Accepted entries whose certified receipt is not on this computer yet: {entries}. To fetch "
+                "the receipts, type: pledger outbox send",
                 uncertified,
             ),
         ),
     ]
     return Section(
         value={"waiting": waiting, "refused": refused, "uncertified": uncertified},
-        lines=[line for count, line in lines if count] or [say("No entry waits to be sent.")],
+        lines=[line for count, line in lines if count] or [say("No entries are waiting to be sent.")],
         needs_attention=bool(waiting or refused),
     )
 
@@ -159,7 +163,9 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
 def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_reached: bool) -> Section:
     """Say when the key's rights end: as the node says, or else as the office has heard it last."""
     if passphrase is None:
-        return _rights_not_shown(say("it needs your passphrase (--passphrase-file, PLEDGER_PASSPHRASE)"))
+        return _rights_not_shown(
+            say("your passphrase is needed (use --passphrase-file or PLEDGER_PASSPHRASE)")
+        )
     try:
         signer = workspace.unlock(passphrase)
         if is_reached:
@@ -171,7 +177,7 @@ def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_re
     today = now().date()
     has_rights = last_day is not None and last_day >= today
     if not is_reached and not has_rights:
-        return _rights_not_shown(say("the node cannot be asked"))
+        return _rights_not_shown(say("the node cannot be reached"))
     if not has_rights:
         line = say(
             "Your key has no rights at present: ask the registrar. For a new key, pledger join shows the "
@@ -192,7 +198,7 @@ def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_re
 
 def _rights_not_shown(reason: str) -> Section:
     return Section(
-        value={"rights": None}, lines=[say("The end of your rights is not shown: {reason}", reason)]
+        value={"rights": None}, lines=[say("Cannot show when your rights expire: {reason}", reason)]
     )
 
 

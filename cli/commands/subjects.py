@@ -17,10 +17,19 @@ from pledger.workspace.sync.session import Session
     "subjects", "pledger subjects --add Astronomy", "pledger subjects --add-mark Emerging --add-mark Secure"
 )
 @click.option("--add", multiple=True, metavar="SUBJECT", help="Add a subject; may be repeated.")
-@click.option("--apart", is_flag=True, help="Add it even if it looks like another subject.")
-@click.option("--remove", multiple=True, metavar="SUBJECT", help="Remove a subject. Signed marks stay.")
+@click.option(
+    "--apart", is_flag=True, help="Add the subject even if its name is similar to another subject's."
+)
+@click.option(
+    "--remove",
+    multiple=True,
+    metavar="SUBJECT",
+    help="Remove a subject from the list. Marks that are already signed are kept.",
+)
 @click.option("--add-mark", multiple=True, metavar="MARK", help="Add a mark to the school's own scale.")
-@click.option("--remove-mark", multiple=True, metavar="MARK", help="Remove a mark from that scale.")
+@click.option(
+    "--remove-mark", multiple=True, metavar="MARK", help="Remove a mark from the school's own scale."
+)
 @with_session
 def subjects_command(
     session: Session,
@@ -30,10 +39,11 @@ def subjects_command(
     add_mark: tuple[str, ...],
     remove_mark: tuple[str, ...],
 ) -> None:
-    """List or change the school's subjects and own marks.
+    """List or change the school's subjects and custom marks.
 
-    A subject has one spelling, and joins the list with its first mark. A mark with scale=own must be listed
-    first. Colleagues get the lists too.
+    Each subject must always be spelled the same way. It is added to the list when its first mark is signed.
+    Marks with scale=own must be added to the list before you use them. Both lists are shared with your
+    colleagues.
     """
     with session.store.writing():
         for text in remove:
@@ -47,7 +57,7 @@ def subjects_command(
     output.show(
         {"subjects": list(lists.subjects), "marks": list(lists.marks)},
         say("Subjects: {list}", "; ".join(lists.subjects) or "–"),
-        say("Own marks: {list}", "; ".join(lists.marks) or "–"),
+        say("Marks of the school's own scale: {list}", "; ".join(lists.marks) or "–"),
     )
 
 

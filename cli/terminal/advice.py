@@ -36,7 +36,7 @@ from pledger.errors import (
 from pledger.i18n import say, translated, translated_under
 from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
 
-NOTHING_DIFFERS = Sentence("the record says this already: there is nothing to correct")
+NOTHING_DIFFERS = Sentence("the record already has these values: there is nothing to correct")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,27 +55,28 @@ class Advice:
 
 _LOST_AT_THE_NODE = Advice(
     terminal=Sentence(
-        "if that was recorded before, the node may have lost it (an older copy was restored): type "
-        "pledger outbox send, then this command again"
+        "if the missing record was recorded earlier, the node may have lost it when an older backup was "
+        "restored: type pledger outbox send, then run this command again"
     ),
-    page_text=Sentence("The server lacks an earlier record that this list needs."),
+    page_text=Sentence("An earlier record that this list depends on is missing from the server."),
     page_todo=Sentence("Send it again. If it is refused again, tell the agency's operator."),
     is_worth_again=True,
 )
 _BY_CODE: Mapping[str, Advice] = {
     WITHDRAWN: Advice(
         terminal=Sentence(
-            "if it is right after all, type pledger outbox send --again; else pledger outbox discard ENTRY, "
-            "then import the list again: it names the rows that were withdrawn"
+            "if the withdrawn record is correct after all, type pledger outbox send --again. Otherwise type "
+            "pledger outbox discard ENTRY and import the list again; the import will show which rows were "
+            "withdrawn"
         ),
         page_text=Sentence(
             "This list was not sent, because one of its records has been withdrawn in the meantime."
         ),
-        page_todo=Sentence("If it is right after all, send it again."),
+        page_todo=Sentence("If the withdrawn record is correct after all, send the list again."),
         is_worth_again=True,
     ),
     "fact.withdrawn": Advice(
-        terminal=Sentence("if it is right after all, add --again, else delete the row"),
+        terminal=Sentence("if the record is correct after all, add --again; otherwise delete the row"),
         page_doubt=Sentence(
             "This record of the pupil was withdrawn earlier. Sign only if it is right after all."
         ),
@@ -85,66 +86,72 @@ _BY_CODE: Mapping[str, Advice] = {
     ),
     "subject.new": Advice(page_doubt=Sentence("Signing adds this subject to your list of subjects.")),
     "pupil.namesake": Advice(terminal=Sentence("if it is another child, add --confirm pupil.namesake")),
-    "pupil.returning": Advice(terminal=Sentence("if the child comes back, add --confirm pupil.returning")),
+    "pupil.returning": Advice(
+        terminal=Sentence("if the child is returning to the school, add --confirm pupil.returning")
+    ),
     "author.unknown": Advice(
         terminal=Sentence(
-            "have the registrar grant your key, then pledger outbox send --again; or type pledger outbox "
-            "discard ENTRY, then a colleague imports the list"
+            "ask the registrar to grant rights to your key, then type pledger outbox send --again; or type "
+            "pledger outbox discard ENTRY and ask a colleague to import the list"
         ),
         page_text=Sentence("Your key has no rights yet."),
-        page_todo=Sentence("Ask the registrar for them. The list is then sent automatically."),
+        page_todo=Sentence("Ask the registrar to give you rights. The list will then be sent automatically."),
         is_worth_again=True,
     ),
     "author.early": Advice(
         terminal=Sentence(
-            "when your rights begin, type pledger outbox send --again; or type pledger outbox discard ENTRY, "
-            "then a colleague imports the list"
+            "when your rights begin, type pledger outbox send --again; or type pledger outbox discard ENTRY "
+            "and ask a colleague to import the list"
         ),
-        page_text=Sentence("Your rights begin on a later day."),
-        page_todo=Sentence("The list is sent automatically on that day."),
+        page_text=Sentence("Your rights have not started yet."),
+        page_todo=Sentence("The list will be sent automatically on the day your rights start."),
         is_worth_again=True,
     ),
     "author.late": Advice(
         terminal=Sentence(
-            "your grant has ended: have the registrar grant it again, then pledger outbox send --again; "
-            "or type pledger outbox discard ENTRY, then a colleague imports the list"
+            "your rights have expired: ask the registrar to renew them, then type pledger outbox send "
+            "--again; or type pledger outbox discard ENTRY and ask a colleague to import the list"
         ),
         page_text=Sentence("Your rights have ended."),
-        page_todo=Sentence("Ask the registrar to renew them. The list is then sent automatically."),
+        page_todo=Sentence(
+            "Ask the registrar to renew your rights. The list will then be sent automatically."
+        ),
         is_worth_again=True,
     ),
     "author.revoked": Advice(
         terminal=Sentence(
-            "your key was revoked for good: type pledger outbox discard ENTRY, then a colleague imports "
-            "the list; next: pledger staff lost"
+            "your key has been permanently revoked: type pledger outbox discard ENTRY and ask a colleague "
+            "to import the list. To get a new key, see pledger staff lost"
         ),
         page_text=Sentence("Your key has been revoked."),
         page_todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
     ),
     "record.scope": Advice(
         terminal=Sentence(
-            "type pledger outbox discard ENTRY, then a colleague whose rights cover it imports the list"
+            "type pledger outbox discard ENTRY, and ask a colleague who has the necessary rights to import "
+            "the list"
         ),
         page_text=Sentence("Your rights do not cover this."),
         page_todo=Sentence(
-            "Ask a colleague who has these rights to import it, or ask the registrar for more rights."
+            "Ask a colleague who has the necessary rights to import the list, or ask the registrar to "
+            "extend your rights."
         ),
         is_worth_again=True,
     ),
     "record.declined": Advice(
         terminal=Sentence(
-            "take the row out (--skip-bad leaves it out); the family can change that on its page, or by "
-            "signing a form"
+            "delete the row, or skip it with --skip-bad; the family can allow such records again on the "
+            "family's page, or by signing a form"
         ),
         page_text=Sentence("A pupil's family does not want this recorded, and no law requires it."),
         page_todo=Sentence("Take the pupil out of the file, and import it again."),
     ),
     "record.erased": Advice(
         terminal=Sentence(
-            "take the row out (--skip-bad leaves it out); only the family can allow the record again, on "
-            "its page"
+            "delete the row, or skip it with --skip-bad; only the family can allow this record again, on "
+            "the family's page"
         ),
-        page_text=Sentence("The family of a pupil has had this erased."),
+        page_text=Sentence("This record was erased at the request of the pupil's family."),
         page_todo=Sentence("Take the pupil out of the file, and import it again."),
     ),
     LEFT: Advice(
@@ -159,16 +166,16 @@ _BY_CODE: Mapping[str, Advice] = {
 """Other codes need no advice, because their message is enough."""
 
 _PUT_BACK = Sentence(
-    "put your newest backup back: pledger staff restore FILE. Without a backup, make a new key and take "
-    "names and records from a colleague: pledger staff lost"
+    "restore your newest backup: pledger staff restore FILE. If you have no backup, create a new key and "
+    "get the names and records from a colleague: pledger staff lost"
 )
 _NOT_CONNECTED = Sentence("This computer is not connected to the agency's server yet.")
 _BY_ERROR: Mapping[type[BaseException], Advice] = {
     OtherAnswer: Advice(
         terminal=Sentence(
-            "open any page in the browser: if this network asks to log in, do that, then type the command "
-            "again; if not, tell the node's operator the message above. Nothing signed is lost (pledger "
-            "outbox list)"
+            "open any page in your browser. If the network asks you to log in, do so and run the command "
+            "again; otherwise send the message above to the node's operator. Nothing that you signed is "
+            "lost (see pledger outbox list)"
         ),
         page_todo=Sentence(
             "The answer did not come from the agency's server. If this network asks you to log in, do that "
@@ -177,9 +184,9 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     WrongCertificate: Advice(
         terminal=Sentence(
-            "tell the node's operator the message above, and type the command again once it is fixed. Do not "
-            "bypass this check: somebody else may be answering there. Nothing signed is lost (pledger outbox "
-            "list)"
+            "send the message above to the node's operator, and run the command again once the problem is "
+            "fixed. Do not bypass this check: somebody may be impersonating the node. Nothing that you "
+            "signed is lost (see pledger outbox list)"
         ),
         page_todo=Sentence(
             "Show this message to the agency's operator. Signed lists are kept, and will be sent "
@@ -188,14 +195,14 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     Unreachable: Advice(
         terminal=Sentence(
-            "check that the node runs and its address is right, then type the command again; nothing "
-            "signed is lost (pledger outbox list)"
+            "check that the node is running and its address is correct, then run the command again; nothing "
+            "that you signed is lost (see pledger outbox list)"
         ),
         page_todo=Sentence("Signed lists are kept, and will be sent when the server answers."),
     ),
     DamagedWorkspace: Advice(
         terminal=_PUT_BACK,
-        page_todo=Sentence("Put your newest backup back, or take names and records from a colleague."),
+        page_todo=Sentence("Restore your newest backup, or get the names and records from a colleague."),
     ),
     StoreError: Advice(
         page_todo=Sentence("Free some space or have the disk looked at, then try again. Nothing was lost.")
@@ -211,14 +218,17 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     LostDatabase: Advice(terminal=_PUT_BACK, page_text=_NOT_CONNECTED),
     NoWorkspace: Advice(
-        terminal=Sentence("type pledger init or pledger join INVITATION, or name the folder with --home"),
+        terminal=Sentence(
+            "type pledger init or pledger join INVITATION to create a workspace, or specify an existing one "
+            "with --home"
+        ),
         page_text=_NOT_CONNECTED,
     ),
     Undone: Advice(page_text=_NOT_CONNECTED),
     OtherCopy: Advice(
         terminal=Sentence(
-            "only if a thief runs that copy: the holder of the root key adds --ignore-other-copy to the "
-            "repair or the restore"
+            "only if the other copy of the node is run by a thief: the holder of the root key can add "
+            "--ignore-other-copy to the repair or restore command"
         )
     ),
     OtherWorkspace: Advice(
@@ -231,12 +241,12 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
             "enrolled there would be entered twice, so nothing was signed or sent."
         ),
         page_todo=Sentence(
-            "On the other computer, open Settings and save a backup. Put that backup back here, and then "
+            "On the other computer, open Settings and save a backup. Restore that backup here, and then "
             "work on this computer only. If there is no other computer, call the registrar."
         ),
     ),
     Refused: Advice(
-        terminal=Sentence("nothing was written; correct what breaks the rule, then type the command again")
+        terminal=Sentence("nothing was written; fix the problem described above, then type the command again")
     ),
     Busy: Advice(page_todo=Sentence("Wait a moment, then try again.")),
     Conflict: Advice(page_todo=Sentence("Wait a moment, then try again.")),
@@ -256,9 +266,12 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
             "source, and tell the agency if that does not help"
         )
     ),
-    MissingData: Advice(terminal=Sentence("get what is missing and ask again")),
+    MissingData: Advice(terminal=Sentence("obtain the missing data, then try again")),
     Unforeseen: Advice(
-        terminal=Sentence("this is no verdict on your data; report this message to the makers of pledger"),
+        terminal=Sentence(
+            "this is an error in the program, and says nothing about whether your data is valid; please "
+            "report this message to the developers of pledger"
+        ),
         page_todo=Sentence("Nothing that you signed is lost. Show this message to your IT support."),
     ),
     OSError: Advice(terminal=Sentence("check the path, the disk and the permissions")),
@@ -286,10 +299,11 @@ def advice_on(reason: str) -> str:
 def problem_text(problem: CellProblem) -> str:
     """Return a problem in the current language: the reason, the existing record, and advice."""
     text, existing = reason_text(problem), problem.existing
-    if existing is not None and problem.code in RULES:
-        text = say("{text} (recorded as {record})", text, existing.hash.hex()[:16])
     if existing is not None and existing.signer is not None:
-        text += say(", by {signer}, since {since} UTC", signer_text(existing), hour_text(existing.hour))
+        values = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
+        text = say("{text} (recorded as {record}, by {signer}, at {since} UTC)", text, *values)
+    elif existing is not None and problem.code in RULES:
+        text = say("{text} (recorded as {record})", text, existing.hash.hex()[:16])
     return "; ".join(filter(None, [text, todo_text(problem)]))
 
 
@@ -306,8 +320,8 @@ def todo_text(problem: CellProblem) -> str:
         return correction_command(problem) or say(NOTHING_DIFFERS)
     if problem.enrolment is not None:
         return say(
-            "if the pupil came earlier, correct the first day: in the office, on the pupil's page under "
-            "More; or type pledger correct {record} date=FIRST_DAY",
+            "if the pupil joined earlier, correct the enrolment date: on the pupil's page in the office, "
+            "under More; or type pledger correct {record} date=FIRST_DAY",
             problem.enrolment.hex(),
         )
     if problem.code == "pupil.left":

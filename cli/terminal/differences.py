@@ -34,7 +34,9 @@ def correct_and_report(session: Session, differences: Sequence[Difference], opti
     count, table = len(differences), _table_of(differences)
     rest = say("--correct signs only corrections. For all other rows, type the command again without it.")
     if options.dry_run or not differences:
-        shown: Part = table if differences else say("No row can correct a record.")
+        shown: Part = (
+            table if differences else say("The file has no rows that would correct an existing record.")
+        )
         output.show({"differences": count, "recorded": 0}, shown, say("Nothing was signed."), rest)
         return
     question = say("Correct {count} record?", count, plural="Correct {count} records?")

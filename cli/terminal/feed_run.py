@@ -38,12 +38,16 @@ def take_source(options: ImportOptions, name: str, last_day: datetime.date | Non
     """Read the source that the options name. The caller has not locked the workspace yet: a pipe may be
     slow."""
     if not _SOURCE_NAME.fullmatch(name):
-        raise Usage("--unattended needs --source NAME, of up to 40 small Latin letters, digits and dashes")
+        raise Usage(
+            "--unattended needs --source NAME; the name can have up to 40 lower-case Latin letters, digits "
+            "and dashes"
+        )
     if any(getattr(options, option) for option in _FOR_PEOPLE) or (
         options.assignments and not options.reading
     ):
         raise Usage(
-            "--unattended takes --reading with --set, and needs the node: leave out the other options"
+            "with --unattended, --set requires --reading, and the options for manual or offline imports are "
+            "not allowed: leave them out"
         )
     mapping = read_saved(options.reading) if options.reading else None
     try:
@@ -70,7 +74,12 @@ def run_and_report(
         output.fail(error, as_json=False)
     colleagues = read_colleagues(session.store)
     if not (colleagues.folder and colleagues.all):
-        output.remark(say("No office gets the list of this feed: see pledger staff colleagues --help."))
+        output.remark(
+            say(
+                "No clerk will see the rows that this automatic import could not sign. To add a clerk as a "
+                "colleague, see pledger staff colleagues --help."
+            )
+        )
     output.finish(code)
 
 
@@ -93,7 +102,8 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
     if run.account:
         yield translated(run.account.summary)
     yield say(
-        "Unchanged: {unchanged}. New: {new}. Changed: {changed}. Not wanted by families: {unwanted}.",
+        "Unchanged: {unchanged}. New: {new}. Changed: {changed}. Skipped at the family's request: "
+        "{unwanted}.",
         run.unchanged,
         run.new,
         run.changed,
@@ -102,11 +112,11 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
     yield from answer_of(run.added).parts
     yield from answer_of(run.corrected).parts
     if run.cases:
-        yield say("Cases that wait for the clerk in the office: {cases}.", len(run.cases))
+        yield say("Cases waiting for the clerk's decision in pledger office: {cases}.", len(run.cases))
     if run.is_held:
         yield say(
-            "This would correct {changed} of {live} records, after {recent} in the last 30 days. Confirm "
-            "that in the office, or add --corrections {changed}.",
+            "This import would correct {changed} of {live} records, in addition to {recent} corrected in "
+            "the last 30 days. Confirm the corrections in pledger office, or add --corrections {changed}.",
             changed=run.changed,
             recent=run.recent,
             live=run.live,

@@ -89,7 +89,7 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
 def _ask_field(session: Session, kind: Kind, name: str) -> str:
     """Return the value that a person types or chooses for a field; "" for no answer."""
     label = spoken("label", name)
-    question = label if name in kind.required else say("{label} (or nothing)", label)
+    question = label if name in kind.required else say("{label} (optional)", label)
     if words := kind.schema["properties"][name].get("enum"):
         return output.ask_choice(question, {word: value_text(name, word, {}) for word in words})
     if name == "school_year":

@@ -24,13 +24,15 @@ _PLAIN = {
         "You see only what your organisation has recorded, not the school's records."
     ),
     Reason.NOT_HERE: Sentence(
-        "Not all of the school's records are on this computer yet, so some may be missing here. They come "
-        "from your colleagues or from the server while the office is open."
+        "Not all of the school's records are on this computer yet, so some may be missing here. They are "
+        "downloaded from your colleagues or from the server while the office is open."
     ),
     Reason.FORMER_SCHOOL: Sentence(
         "Earlier records stay at the pupil's former school. The family can bring them in a file."
     ),
-    Reason.EARLIER_STAY: Sentence("The pupil was here before. The records of that time are kept separately."),
+    Reason.EARLIER_STAY: Sentence(
+        "The pupil was enrolled here before. The records from that time are kept separately."
+    ),
 }
 
 
@@ -52,7 +54,7 @@ def gap_text(gap: Gap) -> str:
     if gap.is_of_period:
         return say("No such records exist for this school year.")
     if set(gap.kinds) <= set(ACHIEVEMENTS):
-        return say("No achievement is recorded yet.")
+        return say("No achievements are recorded yet.")
     return say("No such records exist yet.")
 
 

@@ -118,8 +118,8 @@ def import_file(session: Session, options: ImportOptions) -> None:
         _save_mapping(options.save_reading, file, preview)
     if preview.reading.kind == CLASS_LIST and file.notice is None:
         raise Usage(
-            "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
-            "--shown-on DATE",
+            "{file} is a class list: the families must be given a privacy notice first. Add --notice-file "
+            "FILE --shown-on DATE",
             options.file.name,
         )
     if options.correct:
@@ -146,7 +146,8 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
     if fixed:
         output.remark(
             say(
-                "Period and subject in {path} are not used. If they are right, add {options}",
+                "The period and subject saved in {path} are ignored. If they apply to this file too, add "
+                "{options}",
                 path,
                 _options(fixed),
             )
@@ -158,17 +159,24 @@ def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
     """Write the mapping of a file, and name the options that it does not contain."""
     reading = preview.reading
     if not (reading.kind and reading.mapped):
-        output.remark(say("{path} is not written: say first what to record, and what the columns are.", path))
+        output.remark(
+            say("{path} was not saved: first specify what to record, and what the columns contain.", path)
+        )
         return
     saved = mapping_of(reading, file.sheets(), preview.school)
     create_file(path, format_saved(saved))
-    output.remark(say("{path}: the mapping of the columns", path))
+    output.remark(say("The column mapping was saved in {path}", path))
     if rest := {
         key: value
         for key, value in file.answers.items()
         if key not in saved.answers and key[0] not in _OF_COLUMNS
     }:
-        output.remark(say("Not saved, because the next file may differ: {options}", _options(rest)))
+        output.remark(
+            say(
+                "These answers were not saved, because they may be different for the next file: {options}",
+                _options(rest),
+            )
+        )
 
 
 def _options(answers: Answers) -> str:
@@ -183,7 +191,7 @@ def _check_used(given: Answers, preview: Preview) -> None:
     reading = preview.reading
     unused = [key for key in given if key in reading.unused and given[key] and key[0] != "enrol"]
     if unused and reading.rows and not reading.questions:
-        why = Sentence("nothing in this file needs or has this: leave the option out")
+        why = Sentence("this option does not apply to anything in the file: leave it out")
         raise Usage("--set {refusal}", refusal_text(dict.fromkeys(unused, why), given))
 
 
@@ -274,10 +282,13 @@ class _Dialog:
         """Show the sheet with the suggestions, and then take the columns that a person names."""
         for table in self.preview.reading.tables:
             output.remark_parts(*table_parts(table.layout, self.preview.reading))
-        if self.preview.reading.suggested and output.ask_yes(say("Accept the columns whose headers match?")):
+        if self.preview.reading.suggested and output.ask_yes(
+            say("Accept the suggested meanings of the columns?")
+        ):
             self._take(self.preview.reading.suggested)
         prompt = say(
-            "A further column, such as C, or a setting, such as last=30 or headings=class (or nothing)"
+            "Enter another column, such as C, or a setting, such as last=30 or headings=class (Enter to "
+            "finish)"
         )
         while typed := output.ask_line(prompt):
             try:
@@ -295,11 +306,13 @@ class _Dialog:
         reading = self.preview.reading
         titles = {column.about: column.title for table in reading.tables for column in table.layout.columns}
         if about not in titles:
-            raise Usage("this table has no values there")
+            raise Usage("the table has no values in that row or column")
         meanings = (NOTHING, *meanings_of(self.preview.school.kinds[reading.kind]))
         said = {("column", about): self._answer(Question("column", about, titles[about]), meanings)}
         if said["column", about] == VALUE:
-            output.remark(say("Answer only if it differs from column to column."))
+            output.remark(
+                say("Give the subject and the term here only if they differ from column to column.")
+            )
             said |= {
                 (name, about): self._answer(Question(name, about, titles[about]))
                 for name in (SUBJECT, "term")
@@ -350,7 +363,9 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
     }
     if plan is None and not problems:
         why = say("The program found nothing to record in this file.")
-        advice = say("If it has misread the file, correct that with --set: see pledger import --help.")
+        advice = say(
+            "If the file was read incorrectly, describe its layout with --set: see pledger import --help."
+        )
         output.show({**value, "exit_code": output.INCOMPLETE}, *parts, why, advice)
         output.finish(output.INCOMPLETE)
     if options.dry_run:
@@ -387,7 +402,7 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
         question.field in ("kind", "names", "marks") for question in reading.questions
     ):
         text = say(
-            "Add --set columns={answer} to accept the columns whose headers match: {options}",
+            "Add --set columns={answer} to accept the suggested meanings of the columns: {options}",
             EXACT,
             _options(reading.suggested),
         )
@@ -495,5 +510,5 @@ def read_input(path: Path) -> bytes:
 def read_saved(path: Path) -> SavedMapping:
     """Read a file written by ``--save-reading``. Raises `Usage` for any other file."""
     if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
-        raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
+        raise Usage("{path} is not a saved column mapping: create one with --save-reading", path)
     return saved

@@ -27,7 +27,7 @@ def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
     if reading.kind:
         yield say("To record: {kind}", title_of(reading.kind))
     if preview.is_remembered:
-        yield say("The columns are read as you chose for an earlier file.")
+        yield say("Using the column settings that you chose for an earlier file.")
     for layout in (table.layout for table in reading.tables):
         yield from table_parts(layout, reading)
     yield translated(preview.account.summary)
@@ -44,7 +44,7 @@ def table_parts(layout: Layout, reading: Reading) -> Iterator[Part]:
     if len(reading.tables) > 1:
         yield f"{grid.about[0]} {grid.sheet.name}"
     if layout.why:
-        yield say("not taken: {why}", translated(layout.why))
+        yield say("not imported: {why}", translated(layout.why))
         return
     yield from (f"«{title}»" for title in titles_of(layout))
     yield rows_text(layout)
@@ -79,7 +79,7 @@ def rows_text(layout: Layout) -> str:
 def column_text(column: Column, suggested: Answers) -> str:
     """Return the meaning and the facts of a column, or else its suggestion."""
     if column.why:
-        return say("not taken: {why}", translated(column.why))
+        return say("not imported: {why}", translated(column.why))
     if column.meaning:
         return _meaning_text({"column": column.meaning, **column.facts})
     said = {name: value for (name, about), value in suggested.items() if about == column.about}

@@ -59,7 +59,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
     if setup.is_begun(directory):
         ledger, made = _resume(invitation, options), None
     elif invitation is None:
-        raise Usage("give the invitation, which an agency of the ledger prints with pledger invite")
+        raise Usage("specify the invitation. Any agency of the ledger can print it with pledger invite")
     else:
         ledger = joining.look_at_ledger(invitation)
         plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
@@ -99,7 +99,7 @@ def join_as_recovery_holder(
         {"check_code": code, "key_file": str(path)},
         say("Keep this key in a safe, in two copies: {path}", path),
         say("Check code: {code}", code),
-        say("Read it out to both agencies yourself: to the one that admits, and to the one that joins."),
+        say("Read the code out yourself to both agencies: the existing one, and the one that is joining."),
     )
 
 
@@ -111,7 +111,10 @@ def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
     check_same_agency(options, load_config(options.directory))
     first = parse_invitation(unfinished.invitation)
     if typed is not None and typed.ledger_id != first.ledger_id:
-        raise Usage("{directory} has asked to join another ledger: choose another --dir", options.directory)
+        raise Usage(
+            "the agency in {directory} has already applied to join another ledger: choose another --dir",
+            options.directory,
+        )
     return joining.look_again(first, typed or first)
 
 
@@ -129,8 +132,8 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
                     output.remark(*_request_lines(code, ledger.rosters[-1]))
     except KeyboardInterrupt:
         raise Undone(
-            "interrupted before {agency} was admitted. Its keys and its request are kept: go on with "
-            "{command}",
+            "interrupted before {agency} was admitted. Its keys and its request are saved: to continue, "
+            "type {command}",
             config.agency,
             f"pledger join{dir_words(config.directory)}",
         ) from None
@@ -174,7 +177,8 @@ def _request_lines(code: str, newest: Roster) -> list[str]:
     return [
         say("Check code: {code}", code),
         say(
-            "Read it out to each of these agencies, for pledger admit: {agencies}", ", ".join(newest.agencies)
+            "Read the code out to each of these agencies, who will enter it in pledger admit: {agencies}",
+            ", ".join(newest.agencies),
         ),
     ]
 

@@ -49,7 +49,7 @@ def _parts_of(preview: ReturnedMarksheets) -> Iterator[Part]:
     for sheet in preview.sheets:
         yield f"{sheet.file}: {sheet.title}"
         yield "  " + say(
-            "{new} to sign, {known} known already, {left} left out",
+            "{new} to sign, {known} already recorded, {left} left out",
             len(sheet.new),
             sheet.known,
             len(sheet.left_out),

@@ -11,22 +11,24 @@ from pledger.i18n import say, translated, translated_under
 from pledger.news import News, NewsCode
 
 SENTENCES: Mapping[NewsCode, Sentence] = {
-    "clock.wrong": Sentence("this computer's clock says {here}, the node's {there} (UTC)"),
+    "clock.wrong": Sentence(
+        "the clocks differ: this computer's clock says {here}, but the node's clock says {there} (UTC)"
+    ),
     "colleagues.failed": Sentence("nothing was exchanged with colleagues: {problem}"),
-    "colleagues.file_refused": Sentence("a file in the shared folder was not taken: {problem}"),
+    "colleagues.file_refused": Sentence("a file in the shared folder was rejected: {problem}"),
     "colleagues.second_greeting": Sentence(
         "two different people have used your check code, so this computer exchanges nothing with either of "
         "them. Get a new code, and read it out to one colleague only"
     ),
     "entry.dropped": Sentence(
-        "entry {entry}, which had waited, has records that the node calls recorded already. They "
-        "were dropped here: {records}"
+        "the node reports that some records of the waiting entry {entry} are already recorded. Duplicates "
+        "removed from the outbox: {records}"
     ),
-    "entry.recorded": Sentence("entry {entry}, which had waited, is recorded now"),
-    "entry.refused": Sentence("entry {entry}, which had waited, was refused: {detail}"),
+    "entry.recorded": Sentence("entry {entry}, which was waiting to be sent, is now recorded"),
+    "entry.refused": Sentence("entry {entry}, which was waiting to be sent, was refused: {detail}"),
     "entry.unproven": Sentence(
-        "entry {entry} still waits, because the node's answer proves nothing ({detail}). Tell the agency's "
-        "operator"
+        "entry {entry} is still waiting in the outbox, because the node's answer could not be verified "
+        "({detail}). Tell the agency's operator"
     ),
     "entry.withdrawn": Sentence("entry {entry}: {detail}"),
     "erasure.destroyed": Sentence(
@@ -39,20 +41,21 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "these downloaded files contain records that are erased now. Delete them and all copies: {detail}"
     ),
     "erasure.hidden": Sentence(
-        "records hidden here, because the family had them erased or their last day is over: {records}. They "
-        "are destroyed after {days} days"
+        "records hidden on this computer, because the family had them erased or their retention period has "
+        "ended: {records}. They will be destroyed after {days} days"
     ),
     "erasure.requested": Sentence(
-        "records hidden here, because the node says that a parent has asked to erase them: {records}"
+        "records hidden on this computer, because the node reports that a parent has asked to erase them: "
+        "{records}"
     ),
     "erasure.taken_back": Sentence(
-        "hidden records that are shown again, because the node shows them again: {records}"
+        "hidden records that are visible again, because the node no longer reports them as erased: {records}"
     ),
     "erasure.unproven": Sentence(
-        "pupils whose records the node calls destroyed without proof: {pupils}. The records are hidden here "
-        "until you decide: pledger outbox hidden"
+        "pupils whose records the node reports as destroyed, but without proof: {pupils}. The records are "
+        "hidden on this computer until you decide what to do: pledger outbox hidden"
     ),
-    "family.declined": Sentence("these families want nothing recorded but what a law requires: {names}"),
+    "family.declined": Sentence("the families of these pupils allow only records required by law: {names}"),
     "family.disputed": Sentence(
         "{count} record signed here is disputed by its family. The pupil's page in pledger office shows "
         "which",
@@ -60,32 +63,34 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "office show which",
     ),
     "family.not_fetched": Sentence(
-        "erasures and objections of families could not be fetched, and may be missing here: {problem}"
+        "the families' erasures and objections could not be downloaded, so some may be missing on this "
+        "computer: {problem}"
     ),
     "log.new_era": Sentence(
-        "the agency's log continues in {origin}, signed by its root key; this workspace "
-        "follows it. You need not do anything"
+        "the agency's log continues in a new era, {origin}, authorised by its root key. This workspace has "
+        "switched to the new era. You need not do anything"
     ),
     "node.behind": Sentence(
-        "the node shows {shown}, but the log was in {known} already: it may be an old copy, "
-        "or not the agency's node. Its answer is ignored; tell the agency's operator. After "
-        "a restore from an older backup the operator opens a new era: pledger repair --reason restored"
+        "the node is serving {shown}, but the log had already moved on to {known}. The node may be an old "
+        "copy, or not the agency's node at all, so its answer is ignored; tell the agency's operator. If an "
+        "older backup was restored, the operator must open a new era: pledger repair --reason restored"
     ),
     "node.moved": Sentence(
-        "this workspace now uses {url} instead of {former}: the agency has signed that address for its node. "
-        "Slips that were printed with another address may no longer open"
+        "this workspace now uses {url} instead of {former}, because the agency has announced a new, signed "
+        "address for its node. Slips printed with another address may no longer work"
     ),
-    "node.not_asked": Sentence("the node could not be asked: {reason}"),
+    "node.not_asked": Sentence("a request to the node failed: {reason}"),
     "node.restored": Sentence(
-        "the node was restored on {day}: what you have signed for families was sent again"
+        "the node was restored from a backup on {day}: the requests that you had signed for families were "
+        "sent again"
     ),
     "node.unrecorded": Sentence(
-        "the node could not record a form or slip of these pupils again: {names}. Check what their families "
-        "asked for in pledger office"
+        "the restored node could not accept a form or slip that was sent again for these pupils: {names}. "
+        "Check in pledger office what their families had asked for"
     ),
     "receipt.bodies_refused": Sentence(
-        "the node lost the content of entry {entry} and cannot accept it now ({detail}); it is kept "
-        "here: type pledger outbox send again later"
+        "the node lost the content of entry {entry} and cannot accept it now ({detail}). The content is "
+        "kept on this computer: try pledger outbox send again later"
     ),
     "receipt.bodies_sent": Sentence(
         "the node had lost the content of {count} entry, and it was sent again; you need not do anything",
@@ -93,55 +98,57 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "anything",
     ),
     "receipt.contradicts": Sentence(
-        "the node shows entry {entry} in another history than it did before: both receipts are kept "
-        "as evidence (pledger show {entry}); tell the agency's operator"
+        "the node's new receipt for entry {entry} conflicts with its earlier receipt, so the log may have "
+        "forked: both receipts are kept as evidence (pledger show {entry}); tell the agency's operator"
     ),
     "receipt.cut_off": Sentence(
-        "{count} entry was accepted, but does not count: the agency has left the ledger, and its log ends "
-        "before it. It is kept here, to be recorded wherever the school keeps its records from now on",
+        "{count} entry was accepted, but does not count: the agency has left the ledger, and its log was "
+        "closed before this entry. The entry is kept on this computer; record it wherever the school keeps "
+        "its records from now on",
         plural="{count} entries were accepted, but do not count: the agency has left the ledger, and its log "
-        "ends before them. They are kept here, to be recorded wherever the school keeps its records from now "
-        "on",
+        "was closed before these entries. They are kept on this computer; record them wherever the "
+        "school keeps its records from now on",
     ),
     "receipt.false": Sentence(
-        "the node's new receipt of entry {entry} proves nothing ({detail}); the old receipt is kept. "
-        "Tell the agency's operator"
+        "the node's new receipt for entry {entry} is invalid ({detail}); the old receipt is kept. Tell the "
+        "agency's operator"
     ),
     "receipt.lost": Sentence(
-        "the node has lost entry {entry}, and accepts nothing now ({detail}); it is kept here: type "
-        "pledger outbox send again later"
+        "the node has lost entry {entry}, and is not accepting entries now ({detail}). The entry is kept on "
+        "this computer: try pledger outbox send again later"
     ),
     "receipt.moved": Sentence(
-        "the agency's log continues in a new era: {count} entry got a new place and receipt there; "
-        "you need not do anything",
-        plural="the agency's log continues in a new era: {count} entries got a new place and receipt there; "
-        "you need not do anything",
+        "the agency's log continues in a new era: {count} entry was moved there and has a new receipt; you "
+        "need not do anything",
+        plural="the agency's log continues in a new era: {count} entries were moved there and have new "
+        "receipts; you need not do anything",
     ),
     "receipt.refused": Sentence(
         "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"
     ),
     "receipt.sent_again": Sentence(
-        "the log lacked entry {entry}, as happens after a restore or a fork: it was sent again and is "
-        "recorded"
+        "entry {entry} was missing from the log, which can happen after a restore or a fork: it was sent "
+        "again and is now recorded"
     ),
     "receipt.unconfirmed": Sentence(
-        "{count} entry was accepted, but the node does not show it now, so it may be in no log. It is kept "
-        "here: type pledger outbox send again later",
-        plural="{count} entries were accepted, but the node does not show them now, so they may be in no "
-        "log. They are kept here: type pledger outbox send again later",
+        "{count} entry was accepted, but the node does not confirm it now, so it may be missing from the "
+        "log. It is kept on this computer: try pledger outbox send again later",
+        plural="{count} entries were accepted, but the node does not confirm them now, so they may be "
+        "missing from the log. They are kept on this computer: try pledger outbox send again later",
     ),
     "recovery.old_node": Sentence(
-        "pupils whose records may be missing on this computer: {pupils}. The node is too old to send them: "
-        "ask the agency's operator to upgrade it. Until then pledger portfolio shows a pupil's records"
+        "pupils whose records may be missing on this computer: {pupils}. The node's software is too old to "
+        "send them: ask the agency's operator to upgrade it. Until then, use pledger portfolio to see a "
+        "pupil's records"
     ),
     "recovery.stopped": Sentence(
         "pupils whose records could not be fetched yet: {pupils} ({problem}). Type pledger outbox send again "
         "later"
     ),
     "recovery.unproven": Sentence(
-        "the node refused the records of these pupils, or could not prove that your school signed them: "
-        "{names}. They are missing on this computer. Tell the agency's operator, and then try again in "
-        "pledger office"
+        "the node refused to send the records of these pupils, or could not prove that your school signed "
+        "them: {names}. The records are missing on this computer. Tell the agency's operator, and then try "
+        "again in pledger office"
     ),
 }
 

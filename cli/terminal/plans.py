@@ -10,7 +10,6 @@ from cli.terminal import output
 from cli.terminal.advice import correction_command, hour_text, reason_text, signer_text, todo_text
 from cli.terminal.answer import Part, Table
 from cli.terminal.results import KNOWN_SHOWN
-from ledger.sentence import Sentence
 from pledger.errors import ExistingRecord, Undone
 from pledger.i18n import headings, say, say_label
 from pledger.protocol.signed_request import Word
@@ -62,14 +61,15 @@ def verdicts_value(checked: Verdicts) -> dict[str, Any]:
 def plan_parts(plan: ListPlan) -> Iterator[Part]:
     """Yield a summary of the node's verdicts, with a table of the records that the ledger has already."""
     if plan.verdicts is None:
-        yield say("The node has not been asked what is recorded already.")
+        yield say("The node was not asked which records already exist.")
         if plan.waiting:
             yield waiting_text(plan)
         return
     counts = plan.verdicts.counts
     restored = min(counts["withdrawn"], sum(doubt.code == FACT_WITHDRAWN for doubt in plan.doubts))
     yield say(
-        "The node says: {new} new, {recorded} recorded already, {conflict} in conflict, {refused} refused.",
+        "Checked with the node: {new} new, {recorded} recorded already, {conflict} in conflict, {refused} "
+        "refused.",
         counts["new"] + restored,
         counts["recorded"],
         counts["conflict"],
@@ -85,9 +85,9 @@ def plan_parts(plan: ListPlan) -> Iterator[Part]:
         )
     if restored:
         yield say(
-            "{count} of them was withdrawn from the pupil before, and is recorded again.",
+            "{count} of these records was withdrawn earlier, and will be recorded again.",
             restored,
-            plural="{count} of them were withdrawn from the pupils before, and are recorded again.",
+            plural="{count} of these records were withdrawn earlier, and will be recorded again.",
         )
     yield from known_parts(plan)
 
@@ -95,9 +95,9 @@ def plan_parts(plan: ListPlan) -> Iterator[Part]:
 def waiting_text(plan: ListPlan) -> str:
     """Return the sentence that says how many of the list's records already wait in the outbox."""
     return say(
-        "{count} record of this list waits here already, and is not signed twice.",
+        "{count} record of this list is already waiting to be sent, and will not be signed again.",
         plan.waiting,
-        plural="{count} records of this list wait here already, and are not signed twice.",
+        plural="{count} records of this list are already waiting to be sent, and will not be signed again.",
     )
 
 
@@ -110,7 +110,7 @@ def known_parts(plan: ListPlan) -> Iterator[Part]:
         [say_label(draft.label), draft.kind, *_existing_cells(plan.verdicts.problem(draft, verdict).existing)]
         for draft, verdict in known[:KNOWN_SHOWN]
     ]
-    yield say("{count} already recorded, left alone:", len(known))
+    yield say("{count} already recorded and left unchanged:", len(known))
     yield Table(columns=headings(["from", "kind", "author", "since", "recorded as"]), rows=rows)
     if len(known) > KNOWN_SHOWN:
         yield say("… and {count} more", len(known) - KNOWN_SHOWN)
@@ -145,11 +145,7 @@ def is_shown(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
     """
     if yes or not plan.drafts:
         return False
-    question = say(
-        "Sign {records}, {entries}?",
-        Sentence("{count} record", len(plan.drafts), plural="{count} records"),
-        Sentence("in {count} entry", plan.entries, plural="in {count} entries"),
-    )
+    question = say("Sign {count} record?", len(plan.drafts), plural="Sign {count} records?")
     if not output.ask_yes(question, *parts, *refusal_parts(plan)):
         raise Undone("not confirmed: nothing was signed")
     return True
@@ -168,7 +164,7 @@ def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     parts = [
         plan,
         *(
-            [say("{count} were in the class register already and were not changed", enrolment.here)]
+            [say("Pupils already in the class register, left unchanged: {count}", enrolment.here)]
             if enrolment.here
             else []
         ),

@@ -76,10 +76,10 @@ def parse_status(value: Mapping[str, Any]) -> NodeStatus:
 def node_section(url: str, status: NodeStatus) -> Section:
     """Say whether a node that has answered records entries."""
     if status.waiting is None:
-        line = say("The node at {url} is recording.", url)
+        line = say("The node at {url} is accepting entries.", url)
     else:
         reason = translated(restore_sentence(status.waiting, status.sentences))
-        line = say("The node at {url} is not recording: {reason}", url, reason)
+        line = say("The node at {url} is not accepting entries: {reason}", url, reason)
     return Section(
         value={"url": url, "is_recording": status.waiting is None, "node_problem": status.waiting},
         lines=[line],
@@ -117,7 +117,7 @@ def agency_parts(status: NodeStatus) -> list[Part]:
     """Return a table of the agencies as a node sees them."""
     agencies = agencies_of(status)
     if not agencies:
-        return [say("The agencies are not shown: this node says nothing about them now.")]
+        return [say("The status of the agencies is unknown: this node is not reporting it at present.")]
     if len(agencies) == 1:
         return [say("No other agency cosigns this log yet. Entries: {entries}", agencies[0]["entries"])]
     columns = [say("Agency"), say("Entries"), say("Certified"), ""]

@@ -27,8 +27,8 @@ def next_steps(home: Path) -> list[Step]:
     if not (home / "staff.key").exists():
         return [
             (say("See a demonstration"), "pledger demo"),
-            (say("Staff: make your key, and work in the browser"), "pledger office"),
-            (say("Operator: found a ledger"), "pledger init"),
+            (say("Staff: create your key, and work in the browser"), "pledger office"),
+            (say("Operator: create a new ledger"), "pledger init"),
             (say("Auditor: check a dossier"), "pledger verify dossier.zip --ledger ID"),
         ]
     from pledger.workspace.store.database import DATABASE_FILE  # a newcomer's first run needs neither module
@@ -46,8 +46,8 @@ def next_steps(home: Path) -> list[Step]:
         ]
     return [
         office,
-        (say("Record a list"), "pledger import results.csv --dry-run"),
+        (say("Import a list"), "pledger import results.csv --dry-run"),
         (say("Record one fact"), "pledger append --help"),
-        (say("See what was signed, and what waits"), "pledger outbox list"),
+        (say("See which entries are signed, and which are waiting to be sent"), "pledger outbox list"),
         (say("Hand out a proof of one record"), "pledger prove RECORD -o FILE"),
     ]

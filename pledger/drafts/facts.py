@@ -32,7 +32,7 @@ Value: TypeAlias = str | int | datetime.date
 
 SOURCE = "API"
 """Stands for the name of a file in labels, so that the office's signed lists show where they came from."""
-NO_TEXT = Sentence("{type} given; it must be a str")
+NO_TEXT = Sentence("expected a str, but got {type}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +112,7 @@ def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str
         elif isinstance(value, datetime.date) and not isinstance(value, datetime.datetime):
             values[name] = value.isoformat()
         else:
-            faults[name] = Sentence("{type} given; it must be a str, an int or a date", type(value).__name__)
+            faults[name] = Sentence("expected a str, an int or a date, but got {type}", type(value).__name__)
     return values, faults
 
 

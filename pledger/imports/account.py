@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 
-from ledger.sentence import Sentence, joined
+from ledger.sentence import Sentence
 from pledger.errors import CellProblem, ListRefused
 from pledger.imports.reading import TableReading
 
@@ -47,13 +47,18 @@ class Account:
     def summary(self) -> Sentence:
         """The sum in words: "34 rows: 32 taken, 2 left out"."""
         counts = self.counts
-        parts = [
-            Sentence("{taken} taken", counts["taken"]),
-            *([Sentence("{asked} asked about", counts["asked"])] if counts["asked"] else []),
-            Sentence("{left} left out", counts["left_out"]),
-        ]
-        return joined(
-            ": ", [Sentence("{count} row", counts["rows"], plural="{count} rows"), joined(", ", parts)]
+        if counts["asked"]:
+            return Sentence(
+                "{count} row: {taken} taken, {asked} waiting for an answer, {left} left out",
+                *counts.values(),
+                plural="{count} rows: {taken} taken, {asked} waiting for an answer, {left} left out",
+            )
+        return Sentence(
+            "{count} row: {taken} taken, {left} left out",
+            counts["rows"],
+            counts["taken"],
+            counts["left_out"],
+            plural="{count} rows: {taken} taken, {left} left out",
         )
 
     def check(self) -> None:

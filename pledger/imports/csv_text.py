@@ -86,7 +86,11 @@ def _check_same(encoding: str, marked: str, file: str) -> None:
     if encoding and not marked.startswith(encoding):
         raise no_list(
             file,
-            Sentence("begins with the mark of {marked}: leave --encoding {encoding} out", marked, encoding),
+            Sentence(
+                "the file's byte order mark shows that it is {marked}: leave out --encoding {encoding}",
+                marked,
+                encoding,
+            ),
         )
 
 
@@ -97,7 +101,8 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
     except UnicodeDecodeError as error:
         bad = data[error.start : error.start + 8].hex(" ")
         text = Sentence(
-            "not {encoding} from here on: name its encoding with --encoding, or save it as CSV UTF-8",
+            "the file is not {encoding} text from this row on: specify its encoding with --encoding, or "
+            "save it as CSV UTF-8",
             encoding,
         )
         raise no_list(file, text, row=_row_of(data, error.start), value=bad) from None
@@ -114,19 +119,20 @@ def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
         accents = sum(not sign.isascii() for sign in text)
         if "\ufffd" in text or accents > _ACCENTS_MAX * sum(map(str.isalpha, text)):
             wrong = Sentence(
-                "not UTF-8 text from here on: save it as CSV UTF-8, or try --encoding koi8-r, cp866 or utf-16"
+                "the file is not UTF-8 text from this row on: save it as CSV UTF-8, or try --encoding "
+                "koi8-r, cp866 or utf-16"
             )
             raise no_list(file, wrong, row=row, value=data[start : start + 8].hex(" "))
     sample = word.search(text)
-    place = Sentence("{row}, where it says {word}", row, repr(sample[0].strip())) if sample else str(row)
     return DecodedText(
         text,
         Sentence(
-            "{file}: not UTF-8, read as {encoding}; look at row {place}. If that is wrong, name "
+            "{file}: not UTF-8, read as {encoding}; check row {row}: {word}. If that looks wrong, specify "
             "the encoding with --encoding",
             file,
             encoding,
-            place,
+            row,
+            repr(sample[0].strip()) if sample else "…",
         ),
     )
 

@@ -121,7 +121,7 @@ def _read_archive(archive: zipfile.ZipFile, file: str) -> list[Sheet]:
 
 
 def _foreign_error(file: str, what: str) -> ListMalformed:
-    return no_list(file, Sentence("{what}, not a list: save it as XLSX or CSV UTF-8", what))
+    return no_list(file, Sentence("the file is {what}, not a list: save it as XLSX or CSV UTF-8", what))
 
 
 def main() -> None:

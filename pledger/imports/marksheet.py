@@ -145,8 +145,8 @@ def _header_of(sheet: Sheet, label: str) -> tuple[int, int, int]:
 
 def _fault_of(sheet: Sheet, row: int, names: int, marks: int) -> str:
     if sheet.is_hidden or row in sheet.hidden_rows or marks in sheet.hidden_columns:
-        return Sentence("hidden in the file: show it, if the mark counts")
+        return Sentence("hidden in the file: unhide the mark if it should be recorded")
     oddities = sheet.oddities.get(row, {})
     if "struck" in (oddities.get(names), oddities.get(marks)):
-        return Sentence("struck out in the file: remove the line through it, if the mark counts")
+        return Sentence("struck out in the file: remove the strikethrough if the mark should be recorded")
     return ""

@@ -153,7 +153,7 @@ class PupilChooser:
             pupils = tuple(pupil for pupil in pupils if loose(pupil.class_name) == main_class) or pupils
         pupils = tuple(pupil for pupil in pupils if pupil.school == mention.school) or pupils
         if len(pupils) > 1:
-            return pupils, Sentence("which of {count} pupils?", len(pupils))
+            return pupils, Sentence("matches {count} pupils: which one do you mean?", len(pupils))
         if self._is_mixed and not (class_name or is_by_id):
             return pupils, Sentence("most rows are from other schools: is this your pupil?")
         if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):

@@ -53,7 +53,9 @@ def read_sheets(data: bytes, file: str, encoding: str = "") -> FileSheets:
     """
     if len(data) > FILE_BYTES_MAX:
         text = Sentence(
-            "larger than {file_bytes_max} MiB: is it a list? Cut it into parts", FILE_BYTES_MAX // 2**20
+            "the file is larger than {file_bytes_max} MiB: check that it is the right file, or split it "
+            "into parts",
+            FILE_BYTES_MAX // 2**20,
         )
         raise no_list(file, text)
     outcome = msgspec.json.decode(run_child(data, file, encoding), type=ReadResult)
@@ -61,7 +63,9 @@ def read_sheets(data: bytes, file: str, encoding: str = "") -> FileSheets:
         raise no_list(file, unpack(outcome.problem), row=outcome.row, value=outcome.value)
     sheets = [sheet for sheet in outcome.sheets if sheet.rows]
     if not sheets:
-        raise no_list(file, Sentence("empty: the first row must contain the names of the columns"))
+        raise no_list(
+            file, Sentence("the file is empty: the first row must contain the names of the columns")
+        )
     return FileSheets(name=file, sheets=sheets, remarks=(unpack(outcome.remark),) if outcome.remark else ())
 
 
@@ -81,7 +85,11 @@ def run_child(data: bytes, file: str, encoding: str) -> bytes:
             creationflags=WITHOUT_WINDOW,
         ).stdout
     except subprocess.TimeoutExpired:
-        text = Sentence("not read within {seconds} seconds: is it a list? Cut it into parts", int(TIME_S_MAX))
+        text = Sentence(
+            "the file could not be read within {seconds} seconds: check that it is the right file, or split "
+            "it into parts",
+            int(TIME_S_MAX),
+        )
     except subprocess.CalledProcessError as error:
         last_line = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
         if last_line and "MemoryError" not in last_line:
@@ -89,6 +97,8 @@ def run_child(data: bytes, file: str, encoding: str) -> bytes:
                 file, Sentence("the program that reads files has failed: {problem}", last_line)
             ) from None
         text = Sentence(
-            "not read within {size} MiB of memory: is it a list? Cut it into parts", MEMORY_BYTES_MAX // 2**20
+            "the file could not be read within {size} MiB of memory: check that it is the right file, or "
+            "split it into parts",
+            MEMORY_BYTES_MAX // 2**20,
         )
     raise no_list(file, text)

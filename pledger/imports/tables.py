@@ -19,7 +19,7 @@ from pledger.imports.subjects import NOTHING
 from pledger.imports.suggestions import meanings_called
 from pledger.imports.words import has_words, term_of
 
-NO_VALUES = Sentence("this table has no values there")
+NO_VALUES = Sentence("the table has no values in that row or column")
 _ALL = range(1, 2**31)
 _TOP_ROWS = 40
 """Number of rows in which the header is searched."""

@@ -18,11 +18,11 @@ from tests.support.terminal import terminal
 TUTORIAL = (REPOSITORY / "docs" / "TUTORIAL.md").read_text("utf-8")
 COMMAND = re.compile(r"(?ms)^cat .*?^END$|^[^\n]+")
 ANSWERS = {
-    "Number (or nothing)": "1",
+    "Number (Enter to skip)": "1",
     "Number or your own answer": "1",
     "Sign ": "y",
     "Accept the": "y",
-    "A further column": "",
+    "Enter another column": "",
 }
 [IN_README] = re.findall(
     r"(?ms)^```text\n(\$ pledger node doctor.*?)^```", (REPOSITORY / "README.md").read_text("utf-8")

@@ -111,12 +111,12 @@ def test_a_question_is_asked_and_answered_in_russian(
 
     @click.command()
     def asking() -> None:
-        output.show({}, str(output.ask_yes(say("Sign this?"))))
+        output.show({}, str(output.ask_yes(say("Sign these changes?"))))
 
     i18n.use("ru")
     result = CliRunner().invoke(asking, input=f"возможно\n{answer}\n")
     assert result.stdout == f"{is_yes}\n"
-    assert result.stderr.count("Подписать это? [д/Н]") == 2
+    assert result.stderr.count("Подписать эти изменения? [д/Н]") == 2
     assert "введите д (да) или н (нет)" in result.stderr
 
 
@@ -208,10 +208,10 @@ def enrol(home: Path) -> Result:
 def test_a_first_morning_is_in_russian(home: Path) -> None:
     enrolled = enrol(home)
     assert "будет зачислен 1 ученик, по классам: 7 (1)" in enrolled.stdout
-    assert "2 подписаны и лежат в исходящих" in enrolled.stdout
+    assert "2 записи подписаны и лежат в исходящих" in enrolled.stdout
     assert "ждёт" in typed(home, "outbox", "list").stdout
     again = enrol(home)
-    assert "уже были в списке учеников и не изменены: 1" in again.stdout
+    assert "Уже были в списке учеников и не изменены: 1" in again.stdout
     wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=<5>", "mark=5")
     assert "нет в списке учеников" in wrong.stderr
     assert "дано '<5>'; знак < записать нельзя" in wrong.stderr

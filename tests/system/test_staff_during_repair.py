@@ -101,10 +101,11 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     assert listed(clerk)[waiting]["state"] == "waiting"
     open_era(town)
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-17", "--pupil", "7a-01")
-    assert f"continues in {SECOND}" in said.stderr and "another history" not in said.stderr
+    assert f"continues in a new era, {SECOND}" in said.stderr and "conflicts with" not in said.stderr
     assert {row["state"] for row in listed(clerk).values()} == {"accepted"}
     at_rest(town.nodes)
-    assert clerk.type("outbox", "send").stderr.count("proves nothing") == 0
+    said = clerk.type("outbox", "send")
+    assert "is invalid" not in said.stderr and "could not be verified" not in said.stderr
     entries = listed(clerk)
     assert len(entries) == 4 and all(row["certified"] for row in entries.values()), entries
     rows = clerk.ask("log", "--last", "1000")["entries"]
@@ -114,9 +115,9 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     assert (origins[held], origins[waiting]) == ("test/district/1", SECOND)
     assert clerk.type("outbox", "send").stderr == ""
     verify_proofs(town, clerk, tmp_path, [held, waiting])
-    assert "1 entry got a new place and receipt" in colleague.type("outbox", "send").stderr
+    assert "1 entry was moved there and has a new receipt" in colleague.type("outbox", "send").stderr
     assert listed(colleague)[lone]["certified"] and len(colleague.ask("show", lone)["earlier_receipts"]) == 1
-    assert "it was at index 5 of test/district/1" in colleague.type("show", lone).stdout
+    assert "before    index 5 of test/district/1" in colleague.type("show", lone).stdout
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
 
 

@@ -57,4 +57,4 @@ try:
 except ListMalformed as error:
     print(error.problems[0].text)
 """
-    assert "not read within 5 seconds" in windows.run("python", "-c", script)[0]
+    assert "not be read within 5 seconds" in windows.run("python", "-c", script)[0]

@@ -223,7 +223,7 @@ def test_enrolling_shows_the_plan_and_asks_once(clerk: Clerk) -> None:
     words, says = enrol(clerk, "8b-17;Новичков Яков"), "1 pupil to enrol, by class: 7а (1)"
     for answer in ("n\n", None):
         shown = clerk.type(*words, answer=answer, code=2).stderr
-        assert says in shown and "The node says" in shown
+        assert says in shown and "Checked with the node" in shown
     assert says in clerk.type(*words, "--dry-run").stdout
     assert (clerk.register(), clerk.entries()) == before
     assert clerk.type(*words, answer="y\n").stderr.count("[y/N]") == 1
@@ -259,7 +259,7 @@ def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
     assert clerk.register().pupils != before
     clerk.type(*typed, "--yes")
     assert clerk.register().pupils == clerk.settled().pupils == before
-    assert "nothing to do" in clerk.type(*typed, "--yes").stdout
+    assert "nothing to change" in clerk.type(*typed, "--yes").stdout
     entry = move_up(clerk, "7", "8", "2025-09-01").value["entries"][0]["entry_id"]
     clerk.type("withdraw", entry, "--reason", "entered_in_error", "--yes")
     assert clerk.register().pupils == clerk.settled().pupils == before

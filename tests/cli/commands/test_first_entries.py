@@ -76,12 +76,13 @@ def test_nobody_is_enrolled_before_the_family_has_the_notice(user: NewUser) -> N
     for named in ((), NOTICE[:2], NOTICE[2:]):
         assert "--shown-on DATE" in user.say(*NADIA, *named, code=2)
     refused = user.say(*NADIA, answers=["n"], code=2)
-    assert (
-        SCHOOL in refused and "comes from another organisation" in refused and "nothing was signed" in refused
-    )
+    assert SCHOOL in refused and "give the family the privacy notice first" in refused
+    assert "comes from another organisation" not in refused, "this question confirms only the notice"
+    unsigned = user.say(*NADIA, answers=["y", "n"], code=2)
+    assert "comes from another organisation" in unsigned and "nothing was signed" in unsigned
     assert user.ask("pupils") == {"pupils": []}
 
-    assert "2 recorded" in user.say(*NADIA, answers=["y"])
+    assert user.run(*NADIA, answers=["y", "y"]).stdout.endswith("Enrolled Nadia O'Fernleigh (2 records).\n")
     [kept] = (user.home / ".pledger" / "notices").iterdir()
     assert kept.read_text() == user.say("enrol", "--print-notice")
     assert [notice["text_hash"] for notice in fields_of(user, "notice")] == [
@@ -164,7 +165,8 @@ def test_a_misspelt_field_is_refused_before_any_question(user: NewUser) -> None:
 
 def test_a_person_has_three_tries_for_the_passphrase(user: NewUser) -> None:
     user.environment["PLEDGER_PASSPHRASE"] = "not the passphrase"
-    assert "The passphrase is wrong" not in user.say("pupils", answers=[], code=1)
+    said = user.say("pupils", answers=[], code=1)
+    assert "PLEDGER_PASSPHRASE does not unlock" in said and "The passphrase is wrong" not in said
     user.environment["PLEDGER_PASSPHRASE"] = None
     assert user.say("pupils", answers=["one", "two", PASSPHRASE]).count("The passphrase is wrong") == 2
     assert "does not open it" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)

@@ -110,7 +110,7 @@ def test_the_account_and_every_value_are_shown_before_the_question(computer: Com
     path = computer.file("list.csv", f"{JOURNAL}Придумов Елисей;н\nСредний балл;4,3\n")
     shown = computer.type("import", path, "--offline", *FACTS, "--set=pupil:5=-", answer="n\n", code=2).stderr
     before = shown.partition("[y/N]")[0]
-    assert "6 rows: 3 taken, 3 left out" in before and "row 6: outside of the pupils' rows" in before
+    assert "6 rows: 3 taken, 3 left out" in before and "row 6: below the last row of pupils" in before
     assert (
         "Type of mark: " in before and "Mark: 4 (×2); 5 (×1)" in before and "Выдумкина Варвара 7а" in before
     )
@@ -134,7 +134,7 @@ def test_a_row_that_the_program_loses_stops_the_signing(
     [
         ("colour=red", "no field colour"),
         ("term:B=q9", "choose one of"),
-        ("header=40", "no values there"),
+        ("header=40", "no values in that row or column"),
         ("column:A=hours", "no such field"),
         ("column:Z=-", "nothing in this file"),
         ("hours=12", "nothing in this file"),

@@ -172,7 +172,8 @@ def test_a_list_refused_as_late_is_imported_by_a_colleague_and_recorded_once(
     import_results(clerk, "--offline")
     value = clerk.ask("outbox", "send", code=4)
     assert (
-        "author.late" in value["refused"][0]["text"] and "a colleague imports" in value["refused"][0]["text"]
+        "author.late" in value["refused"][0]["text"]
+        and "ask a colleague to import" in value["refused"][0]["text"]
     )
     listed = clerk.ask("outbox", "list")["entries"][-1]
     assert listed["state"] == "refused" and "pledger outbox discard" in listed["do"]
@@ -205,8 +206,10 @@ def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Node
     assert "--yes" in clerk.type("outbox", "discard", name, code=2).stderr
     assert clerk.states() == ["waiting"]
     record = clerk.entries()[0].records[0].hash.hex()[:16]
-    assert "names a record: name its entry" in clerk.type("outbox", "discard", record, "--yes", code=2).stderr
-    assert "class register is as it was" in clerk.type("outbox", "discard", name, "--yes").stdout
+    assert (
+        "not an entry: specify its entry" in clerk.type("outbox", "discard", record, "--yes", code=2).stderr
+    )
+    assert "class register were undone" in clerk.type("outbox", "discard", name, "--yes").stdout
     assert clerk.entries() == [] and clerk.register().pupils == {}
     go_online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 6

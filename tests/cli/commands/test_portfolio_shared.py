@@ -28,7 +28,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     assert seen["until"] == str(UNTIL)
     looks = slip.ask("see")["looks"]
     assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
-    assert "No family has ended a share that was viewed here" in sport.type("portfolio", "--shared").stdout
+    assert "No family has stopped sharing records" in sport.type("portfolio", "--shared").stdout
     ending = number[-4:]
     assert (
         "still shares these records"

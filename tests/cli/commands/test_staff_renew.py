@@ -124,7 +124,7 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
         text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, **child)
     assert "Your rights have ended." in text and "author.late" not in text
     typed = new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes", code=None)
-    assert "your grant has ended: have the registrar" in " ".join(typed.output.split())
+    assert "your rights have expired: ask the registrar" in " ".join(typed.output.split())
 
 
 @pytest.mark.parametrize("page", ["classes", "year"])

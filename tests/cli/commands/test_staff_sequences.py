@@ -39,17 +39,17 @@ def advised(printed: str, start: str) -> list[str]:
 
 def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser, nodes: Nodes) -> None:
     kept = clerk.say(*AWARD, "title=Chess Open", "--offline")
-    assert "1 signed and kept in the outbox" in kept
-    assert "1 waiting: pledger outbox send" in clerk.say("outbox", "list")
+    assert "1 record is signed and kept in the outbox" in kept
+    assert "to be sent: 1. To send them, type: pledger outbox send" in clerk.say("outbox", "list")
     sent = clerk.say(*advised(kept, "outbox send"))
-    [(entry, index, record)] = re.findall(r"1 recorded: entry (\w+) at index (\d+), record (\w+)", sent)
+    [(record, entry, index)] = re.findall(r"Added record (\w+) \(entry (\w+), log index (\d+)\)", sent)
     at_rest(nodes)
-    assert "nothing waits" in clerk.say("outbox", "send")
+    assert "nothing to send" in clerk.say("outbox", "send")
     shown = clerk.say("show", entry)
     assert f"valid: index {index} of" in shown and "title=Chess Open" in shown
     verdict = clerk.say(*advised(clerk.say("prove", record, "-o", "award.json"), "verify"))
     assert "VERIFIED: award.json" in verdict and "Chess Open" in verdict and "Byron" not in verdict
-    assert f"{int(index) + 1} entries, the last 2" in clerk.say("log", "--last", "2")
+    assert f"{int(index) + 1} entries, showing the last 2" in clerk.say("log", "--last", "2")
 
 
 def test_a_list_is_refused_whole_then_recorded_once_and_corrected(clerk: NewUser) -> None:
@@ -57,11 +57,11 @@ def test_a_list_is_refused_whole_then_recorded_once_and_corrected(clerk: NewUser
     Path("marks.csv").write_text(marks.format(11))
     assert "nothing from it was recorded" in clerk.say("import", "marks.csv", *AS_MARKS, "--yes", code=4)
     Path("marks.csv").write_text(marks.format(5))
-    assert "2 recorded" in clerk.say("import", "marks.csv", *AS_MARKS, "--yes")
+    assert "Added 2 records" in clerk.say("import", "marks.csv", *AS_MARKS, "--yes")
     again = clerk.say("import", "marks.csv", *AS_MARKS, "--yes")
-    assert "2 already recorded, left alone" in again
+    assert "2 already recorded and left unchanged" in again
     record = re.findall(r"\b[0-9a-f]{16}\b", again)[-1]
-    assert "1 recorded" in clerk.say("correct", record[:6], "value=4", answers=["y"])
+    assert "Added record" in clerk.say("correct", record[:6], "value=4", answers=["y"])
 
 
 def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser, nodes: Nodes) -> None:

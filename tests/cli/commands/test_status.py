@@ -85,7 +85,7 @@ def test_without_the_passphrase_the_rights_are_named_as_not_shown(
     clerk = hire(operator, nodes)
     clerk.environment["PLEDGER_PASSPHRASE"] = passphrase
     assert status(clerk)["workspace"]["rights"] is None
-    assert "rights is not shown" in clerk.say("status")
+    assert "Cannot show when your rights expire" in clerk.say("status")
 
 
 def test_the_node_of_another_ledger_is_not_taken_for_the_own(operator: NewUser, nodes: Nodes) -> None:

@@ -25,6 +25,7 @@ from cli.terminal.prompts import take_passphrase
 from ledger import errors
 from ledger.rules import violation
 from pledger.errors import Busy, CellProblem, ListMalformed, ListRefused, Undone, Usage
+from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, ReportedViolation, Unreachable
 from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
@@ -190,6 +191,19 @@ def _shown(value: dict[str, object], *parts: str | Table, as_json: bool = False)
         output.show(value, *parts)
 
     return run(group("pledger", "A test.", saying), "say", *(["--json"] if as_json else []))
+
+
+def test_one_fault_of_the_node_is_explained_once_and_no_consequence_is_lost() -> None:
+    @command("tell", "pledger tell")
+    def telling() -> None:
+        """Fail in several steps."""
+        for code in ("node.not_asked", "family.not_fetched", "family.not_fetched", "node.not_asked"):
+            output.tell(News(code=code, detail="restart it"))
+        output.tell(News(code="node.not_asked", detail="another fault"))
+
+    first, second, third = CliRunner().invoke(telling).stderr.splitlines()
+    assert first.endswith("restart it") and third.endswith("another fault")
+    assert "objections" in second and second.endswith("for the same reason")
 
 
 def test_a_name_of_any_alphabet_is_shown_and_json_is_ascii() -> None:

@@ -86,6 +86,18 @@ def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None
         read_key_file(tmp_path / "node.keys", wrong)
 
 
+@pytest.mark.parametrize("variable", ["PLEDGER_PASSPHRASE", "PLEDGER_ROOT_PASSPHRASE"])
+def test_a_wrong_passphrase_from_the_environment_names_its_variable(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
+) -> None:
+    write(tmp_path / "node.keys")
+    monkeypatch.setenv(variable, "a wrong passphrase")
+    with pytest.raises(VerificationError, match=rf"{variable} does not unlock .*node\.keys$"):
+        read_key_file(tmp_path / "node.keys", "a wrong passphrase")
+    with pytest.raises(VerificationError, match=r"^(?!.*PLEDGER_)"):
+        read_key_file(tmp_path / "node.keys", "a typed passphrase")
+
+
 def test_an_empty_passphrase_is_refused_on_both_sides(tmp_path: Path) -> None:
     with pytest.raises(Malformed, match="passphrase"):
         write(tmp_path / "node.keys", passphrase="")

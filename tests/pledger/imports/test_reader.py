@@ -75,7 +75,7 @@ def test_a_small_file_cannot_take_the_memory(
 ) -> None:
     monkeypatch.setattr(reader, "MEMORY_BYTES_MAX", 150 * MEBIBYTE)
     text = refusal(bomb())
-    assert "not read within 150 MiB" in text or "XMLSyntaxError" in text, "libxml2 calls it a syntax error"
+    assert "not be read within 150 MiB" in text or "XMLSyntaxError" in text, "libxml2 calls it a syntax error"
 
 
 @pytest.mark.usefixtures("child")

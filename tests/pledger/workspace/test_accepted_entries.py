@@ -81,7 +81,7 @@ def test_a_lost_answer_before_a_new_era_blocks_no_outbox(alone: Town) -> None:
     open_era(alone)
     assert clerk.ask("outbox", "send")["recorded"] == 1
     assert clerk.ask("show", clerk.entries()[-1].entry_id.hex())["receipt"]["origin"] == "test/district/1"
-    assert "which had waited, is recorded now" in grant_by_command(alone.district, "colleague")
+    assert "which was waiting to be sent, is now recorded" in grant_by_command(alone.district, "colleague")
 
 
 def test_the_key_of_an_era_that_is_over_proves_only_what_the_next_era_keeps(alone: Town) -> None:
@@ -125,7 +125,7 @@ def test_a_false_receipt_holds_up_no_other_entry(alone: Town, monkeypatch: pytes
 def test_what_a_stopped_copy_accepted_in_the_same_era_is_sent_again(alone: Town) -> None:
     clerk = clerk_in(alone)
     award(clerk, 1)
-    assert "nothing waits" in clerk.type("outbox", "send").stdout
+    assert "nothing to send" in clerk.type("outbox", "send").stdout
     put_copy_back(alone)
     alone.start("district")
     assert clerk.ask("outbox", "send")["sent_again"] == [clerk.entries()[-1].entry_id.hex()]
@@ -142,7 +142,7 @@ def test_a_program_that_waits_for_a_lost_entry_sends_it_again(alone: Town) -> No
 
 def test_without_the_node_nobody_says_that_nothing_waits(alone: Town) -> None:
     alone.stop("district")
-    assert "nothing waits" not in clerk_in(alone).type("outbox", "send", code=5).output
+    assert "nothing to send" not in clerk_in(alone).type("outbox", "send", code=5).output
     assert clerk_in(alone).ask("outbox", "send", code=5)["unconfirmed"] == 1
 
 

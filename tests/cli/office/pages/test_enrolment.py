@@ -130,7 +130,7 @@ def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk
         office.press("Sign")
         assert {record.fields["date"] for record in live_records(clerk, "enrolment")} == {"2024-08-26"}
         new_record(office, TIHON, "contest_award")
-        assert "correct the first day" in fill_in(office, AWARD | {"date": "2024-05-20"})
+        assert "correct the enrolment date" in fill_in(office, AWARD | {"date": "2024-05-20"})
         open_pupil(office, TIHON)
         office.follow("Correct the first day")
         fill_in(office, {"date": "2024-05-01"})

@@ -60,9 +60,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
         office.get("import")
         marks = RESULTS.replace("Алгебра", "География").encode()
         text = office.press("Next", files={"file": ("marks.csv", marks)})
-        assert (
-            "Sign 1 mark" in text and "the family can change that on its page, or by signing a form" in text
-        )
+        assert "Sign 1 mark" in text and "on the family's page, or by signing a form" in text
 
 
 def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> None:

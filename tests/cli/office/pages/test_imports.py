@@ -106,7 +106,7 @@ def test_the_next_file_with_the_same_header_costs_a_term_and_a_year(
     fill_in(office, MARKS | {"subject_title": ""})
     office.press(UPDATE, None, **{"column:1!B": ""})
     office.press("Sign 2 marks")
-    assert "as you chose for an earlier file" in choose(office, "marks.csv", text)
+    assert "that you chose for an earlier file" in choose(office, "marks.csv", text)
     assert "Sign" not in office.text.partition("Preview")[2]
     office.press(UPDATE, term="q2", school_year="2026/2027")
     office.press("Sign 2 marks")
@@ -115,7 +115,7 @@ def test_the_next_file_with_the_same_header_costs_a_term_and_a_year(
         ("Химия", "q2"),
     }
     choose(office, "marks.csv", text)
-    assert "as you chose" not in office.press("Start with an empty form")
+    assert "that you chose" not in office.press("Start with an empty form")
 
 
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
@@ -221,7 +221,9 @@ def test_any_part_of_the_reading_can_be_set_on_the_page(computer: Computer, offi
         office, "marks.csv", "Бряк;Му\nСказкина Алёна;2+\nТиша Небывалов;3\nВыдумкина Варвара;5\n".encode()
     )
     form = MARKS | {"subject_title": "Чувашский язык", "column:1!A": "name", "column:1!B": "value"}
-    assert "this table has no values there" in office.press(UPDATE, None, **form, **{"last:1!": "9"})
+    assert "the table has no values in that row or column" in office.press(
+        UPDATE, None, **form, **{"last:1!": "9"}
+    )
     assert "give the numbers of rows" in office.press(UPDATE, None, **{"last:1!": "3", "first:1!": "?"})
     answer(office, {"«2+»": "2"})
     office.press("about row 1!3")
@@ -286,7 +288,7 @@ def test_a_list_that_waits_is_not_signed_twice(
     node.answers[:] = [down()] * 9
     office.press("Sign 1 mark")
     office._go("GET", preview)
-    waits = "1 record of this list waits here already"
+    waits = "1 record of this list is already waiting to be sent"
     assert waits in office.press("Sign 1 mark")
     assert waits in read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     office.press("Sign 1 mark")

@@ -1,4 +1,4 @@
-"""A school year of a class, judged by a real node: moves, leavers, families that want nothing recorded."""
+"""A school year of a class, judged by a real node: moves, leavers, families that allow only records."""
 
 from __future__ import annotations
 
@@ -178,14 +178,14 @@ def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk)
     slip = slip.open()
     no = slip.ask("restrict", {"scope": "recording"})["record"]
     told = clerk.type("outbox", "send").stderr
-    assert "these families want nothing recorded but what a law requires: Придумов Елисей" in told
+    assert "the families of these pupils allow only records required by law: Придумов Елисей" in told
     assert [pupil.local_id for pupil in clerk.settled().pupils.values() if pupil.is_declined] == ["7b-01"]
     marks = clerk.file("results.csv", RESULTS + "7b-01;2024/2025;q1;Алгебра;ru5;3;term\n")
     result = clerk.type("import", marks, "--yes", "--offline", code=4)
     assert "record.declined" in result.stderr
     assert clerk.ask("import", marks, "--yes", "--skip-bad", code=3)["recorded"] == 2
     slip.ask("withdraw", {"record": no})
-    assert "want nothing recorded" not in clerk.type("outbox", "send").stderr
+    assert "allow only records" not in clerk.type("outbox", "send").stderr
     assert clerk.ask("import", marks, "--yes")["recorded"] == 1
 
 

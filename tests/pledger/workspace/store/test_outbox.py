@@ -411,7 +411,7 @@ def test_the_clerk_is_told_that_an_earlier_entry_was_dropped(sender: Sender) -> 
     [stored] = sender.sign(2)
     delivery, _ = sender.send(repetition(hashes(stored.records)))
     [news] = delivery.news()
-    assert (news.code, news.count) == ("entry.dropped", 2) and "dropped here: 2" in news_text(news)
+    assert (news.code, news.count) == ("entry.dropped", 2) and "removed from the outbox: 2" in news_text(news)
 
 
 def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_too(sender: Sender) -> None:

@@ -37,7 +37,7 @@ from tests.support.pupil_changes import at_work, refile
 
 pytestmark = pytest.mark.usefixtures("two_marks")
 MARKS = {"kinds": ["subject_result"], "period": ""}
-UNPROVEN = "calls destroyed without proof"
+UNPROVEN = "reports as destroyed, but without proof"
 
 
 @pytest.fixture
@@ -110,7 +110,7 @@ def test_a_node_that_says_destroyed_wipes_nothing(clerk: Clerk, colleague: Clerk
                 assert f"{UNPROVEN}: 3" in news(computer)
                 assert stored(computer) == before and marks(computer) == []
     for computer in (clerk, colleague):
-        assert f"shows them again: {len(before)}" in news(computer)
+        assert f"no longer reports them as erased: {len(before)}" in news(computer)
         assert marks(computer) == ["4", "5"] and computer.ask("outbox", "hidden") == {"cases": []}
 
 
@@ -263,7 +263,7 @@ def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: Move
     assert marks(clerk) == ["4"]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RecordAccess, "hidden", lambda *_: [])
-        assert "shows them again: 1" in news(clerk)
+        assert "no longer reports them as erased: 1" in news(clerk)
     clock.later(DAYS_TO_ERASE)
     assert UNPROVEN in news(clerk)
 
@@ -280,7 +280,7 @@ def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
         assert stored(clerk) == before
         clock.later(DAYS_HIDDEN)
         assert "2 records were destroyed" in news(clerk) and stored(clerk) == before - expired
-    assert marks(clerk) == [] and "shows them again" in news(clerk)
+    assert marks(clerk) == [] and "no longer reports them as erased" in news(clerk)
 
 
 def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk, clock: MovedClock) -> None:
@@ -288,7 +288,7 @@ def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk,
     clock.later(20 * 366)
     with lying_node(*expired) as patch:
         answers = calls_of(patch, StaffQuestions, "_destroyed")
-        assert "last day is over: 2" in news(clerk)
+        assert "retention period has ended: 2" in news(clerk)
         clock.later(DAYS_HIDDEN - 1)
         news(clerk)
         assert expired <= stored(clerk) and marks(clerk) == []
@@ -403,4 +403,4 @@ def test_a_command_says_that_news_or_proofs_did_not_arrive(clerk: Clerk, failing
             patch.setattr(ErasureProofs if failing == "answer" else StaffQuestions, failing, fail)
             assert "could not be fetched" in news(clerk)
         said = news(clerk)
-        assert "could not be fetched" not in said and UNPROVEN in said
+        assert "could not be downloaded" not in said and UNPROVEN in said

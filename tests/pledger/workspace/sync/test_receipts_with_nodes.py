@@ -108,11 +108,13 @@ def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     said = clerk.type("outbox", "send")
     clerk.type("append", *AWARD, "--pupil", "7a-01")
     [first, second] = clerk.ask("outbox", "list")["entries"]
-    assert f"the log lacked entry {first['entry_id'][:16]}" in said.stderr
+    assert f"entry {first['entry_id'][:16]} was missing from the log" in said.stderr
     assert (first["state"], second["state"]) == ("accepted", "accepted")
     shown = clerk.ask("show", first["entry_id"])
     assert shown["receipt"]["index"] == shown["earlier_receipts"][0]["index"] + 1
-    assert "an earlier receipt, of another history" in clerk.type("show", first["entry_id"]).stdout
+    assert (
+        "an earlier receipt belongs to a conflicting history" in clerk.type("show", first["entry_id"]).stdout
+    )
     assert town.times_recorded(clerk)["private"] == 2
     at_rest(town.nodes)
     assert clerk.type("outbox", "send").stderr == "" and words(clerk) == [True, True]
@@ -131,7 +133,7 @@ def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_agai
     agency = open_agency(directory)
     outbox = agency.outbox(key("district registrar"))
     first, second, third = outbox.entries()
-    assert f"the log lacked entry {second.entry_id.hex()[:16]}" in told
+    assert f"entry {second.entry_id.hex()[:16]} was missing from the log" in told
     assert [entry.word for entry in (first, second, third)] == ["certified", "accepted", "accepted"]
     at_rest(town.nodes)
     assert "had lost" not in give("fourth")
@@ -169,7 +171,7 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     grant(town.district, "somebody")
     again = answer_to(town.district, stored.submission)
     said = clerk.type("outbox", "send")
-    assert f"entry {stored.entry_id.hex()[:16]} in another history" in said.stderr
+    assert f"entry {stored.entry_id.hex()[:16]} conflicts with its earlier" in said.stderr
     shown: dict[str, Any] = clerk.ask("show", stored.entry_id.hex())
     [kept] = clerk.entries()
     assert [earlier["receipt"].encode() for earlier in shown["earlier_receipts"]] == [stored.receipt]
@@ -177,5 +179,5 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     assert town.times_recorded(clerk)["private"] == 1
     town.stop(*NAMES)
     said = clerk.type("outbox", "send")
-    assert (said.stdout, clerk.entries()) == ("nothing waits\n", [kept])
-    assert "could not be fetched" in said.stderr and "another history" not in said.stderr
+    assert (said.stdout, clerk.entries()) == ("nothing to send\n", [kept])
+    assert "could not be downloaded" in said.stderr and "conflicts with" not in said.stderr
