@@ -20,7 +20,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.own_node import await_own_node
 from cli.terminal.plans import known_parts, waiting_text
-from cli.terminal.prompts import confirmed_by_person, with_session
+from cli.terminal.prompts import ask_to_override, with_session
 from cli.terminal.results import answer_of
 from pledger.drafts.cells import clean
 from pledger.drafts.rows import Draft
@@ -66,7 +66,7 @@ def append_command(
         await_own_node(session.workspace)
     check = partial(make_plan, session, [draft], offline=offline, again=again)
     plan = check(confirmed=confirmed)
-    if answered := confirmed_by_person(plan.problems, LINE_DOUBTS):
+    if answered := ask_to_override(plan.problems, LINE_DOUBTS):
         plan = check(confirmed={*confirmed, *answered})
     recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
     answer = answer_of(recording)

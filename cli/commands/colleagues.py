@@ -28,7 +28,7 @@ from pledger.workspace.colleagues.greetings import Terms
 from pledger.workspace.sync.session import Session
 
 _CODE_CHARS_MAX = 40
-"""A typed text that is longer is meant as a key."""
+"""Longer input is treated as a public key, and not as a check code."""
 
 
 def _parse_person(context: click.Context, option: click.Parameter, typed: str | None) -> str | bytes | None:

@@ -14,7 +14,7 @@ from cli.terminal import output
 from cli.terminal.answer import Table
 from cli.terminal.options import ADDRESS, ISO_DATE, command, offline_option
 from cli.terminal.own_node import await_own_node
-from cli.terminal.prompts import confirmed_by_person, with_session
+from cli.terminal.prompts import ask_to_override, with_session
 from cli.terminal.results import answer_of
 from ledger.schema.record_types import school_year
 from pledger.base.files import hash_file
@@ -136,7 +136,7 @@ def enrol_command(
     newcomer = _newcomer(session, (clean(local_id), clean(name), clean(class_name)), level, since, how, shown)
     newcomer = replace(newcomer, second_number=clean(second_number), confirmed=confirmed)
     enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
-    if answered := confirmed_by_person(enrolment.problems, CHILD_DOUBTS):
+    if answered := ask_to_override(enrolment.problems, CHILD_DOUBTS):
         newcomer = replace(newcomer, confirmed=(*confirmed, *answered))
         enrolment = read_newcomers(session, [newcomer], shown, say("command line"))
     _sign(session, enrolment, shown, notice_file, is_asked=is_asked, offline=offline)
@@ -153,9 +153,10 @@ def _newcomer(
     how: EntryType | None,
     notice: ShownNotice,
 ) -> Newcomer:
-    """Return the child with a local id, name and class. Ask a person for the values that are missing.
+    """Build the `Newcomer` from local id, name and class. In a terminal, ask for the missing values.
 
-    0.1.0 documented defaults for them. So its scripts keep these for one release, and get a warning.
+    Release 0.1.0 documented defaults for these values, so scripts still get the defaults for one more
+    release, with a warning.
     """
     local_id, _, class_name = names
     known = session.register.pupils.get(local_id)
@@ -278,15 +279,14 @@ def _start_of_school_year(today: datetime.date) -> datetime.date:
 
 
 def _usual_entry(level: str, known: Pupil | None) -> EntryType:
-    """Return how a single child usually comes into a class."""
+    """Return the default for ``--how``: the most likely way in which the pupil joined the class."""
     if known is not None and known.left:
         return "re_entry"
     return "new" if level in ("0", "1") else "transfer"
 
 
 def _model_notice(session: Session, *, offline: bool) -> ModelNotice:
-    """Return the model notice with the school's registered name; without the node, with the name last
-    known."""
+    """Return the model privacy notice with the school's registered name. Offline, use the cached name."""
     if not offline:
         try:
             refresh_registration(session)
@@ -309,7 +309,6 @@ def _notice(
 
 
 def _signed_values(enrolment: Enrolment, notice: ShownNotice, notice_file: Path) -> Table:
-    """Return a table of the values that are signed."""
     [child] = enrolment.chosen
     [fields] = [draft.fields for draft in enrolment.drafts if draft.kind == "enrolment"]
     rows = [(spoken("label", name), value_text(name, value, fields)) for name, value in fields.items()]

@@ -130,7 +130,7 @@ def import_command(
 
     options = import_dialog.ImportOptions(**typed)
     if unattended:
-        export = feed_run.take_source(options, source, until)
+        export = feed_run.read_source(options, source, until)
         with prompts.open_session(home, passphrase_file, exchanges=False) as session:
             feed_run.run_and_report(session, export, options, corrections)
     elif source or until or corrections:

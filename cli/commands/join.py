@@ -45,8 +45,8 @@ from pledger.workspace.sync.joining import (
     standing_of,
 )
 
-OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
-"""The options that only an agency has."""
+AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
+"""The options that apply only when joining as an agency."""
 
 
 @command(
@@ -97,7 +97,7 @@ def join(
     new keys. If the node has moved, give its new address instead of the invitation.
     """
     is_staff = bool(school or issuer)
-    is_agency = any(typed[name] for name in OF_AGENCIES)
+    is_agency = any(typed[name] for name in AGENCY_OPTIONS)
     if is_staff + is_agency + recovery > 1:
         raise Usage(
             "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
@@ -128,7 +128,7 @@ def join(
 def _join_as_staff(
     typed: str, school: str | None, issuer: str | None, home: Path, passphrase_file: Path | None
 ) -> None:
-    """Make or reconnect the workspace, and ask for rights unless the log has granted its key."""
+    """Create or reconnect the workspace, and request rights unless its key already has a grant."""
     is_new = not (home / KEY_FILE).exists()
     what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
     passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))

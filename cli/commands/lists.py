@@ -9,7 +9,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.answer import Table
-from cli.terminal.fields import example_of, form_of, kind_named, typed_fields
+from cli.terminal.fields import describe_values, example_of, kind_named, typed_fields
 from cli.terminal.options import command, home_option
 from cli.terminal.prompts import with_session
 from pledger.drafts.facts import fact_schemas
@@ -60,7 +60,12 @@ def kinds_command(kind_name: str | None, home: Path) -> None:
         return
     kind = kind_named(record_schema, kind_name)
     fields = [
-        (name, spoken("label", name), say("yes") if name in kind.required else "", form_of(kind, name))
+        (
+            name,
+            spoken("label", name),
+            say("yes") if name in kind.required else "",
+            describe_values(kind, name),
+        )
         for name in typed_fields(kind)
     ]
     output.show(

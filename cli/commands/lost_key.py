@@ -1,8 +1,9 @@
 """``pledger staff lost``: lists the steps after a forgotten passphrase or a stolen computer.
 
 Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
-The key is revoked forever, and a new key is granted. Entries from before the loss stay valid; entries after a
-certain place in the log are marked as suspect. A colleague's computer gives back names and records.
+The key is permanently revoked, and a new key gets the rights. Entries from before the loss stay valid;
+entries after a chosen position in the log are marked as suspect. Names and records are recovered from a
+colleague.
 """
 
 from __future__ import annotations
@@ -104,9 +105,9 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
 
 
 def _find_entries_of(workspace: WorkspaceFolder, lost: bytes, since: datetime.date) -> SuspectEntries | None:
-    """Read the node's public log to find the entries of the lost key.
+    """Search the node's public log for the entries that the lost key signed since a day.
 
-    Return None if the log cannot be read. The registrar can find the place later.
+    Return None if the log cannot be read; the registrar can find the first suspect entry later.
     """
     try:
         with output.progress() as progress:

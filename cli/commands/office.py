@@ -28,7 +28,6 @@ def office_command(no_browser: bool, home: Path) -> None:
     """
 
     def show(address: str) -> None:
-        """Open the address in the browser, or print it if no browser is wanted or found."""
         if no_browser or not show_in_browser(address):
             output.remark(
                 say("Open this address in your browser (it can be used only once): {address}", address)

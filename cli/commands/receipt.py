@@ -112,7 +112,6 @@ def _entry_id(entry: str, home: Path) -> bytes:
 
 
 def _receipt_value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
-    """Return an entry's place in the log, and which agencies have and have not cosigned, as a JSON value."""
     return {
         "file": str(target),
         "entry_id": entry_id.hex(),
@@ -126,7 +125,6 @@ def _receipt_value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[st
 
 
 def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
-    """Return the lines that say where the receipt was written, and whether enough agencies have cosigned."""
     if len(roster.agencies) == 1:
         return [
             say(

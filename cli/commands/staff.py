@@ -1,4 +1,4 @@
-"""``pledger staff backup`` and ``restore``: save the workspace in a file, and put it back.
+"""``pledger staff backup`` and ``restore``: back up the workspace to a file, and restore it.
 
 The other commands of the group are in the modules that `cli.main.SUBCOMMANDS` names.
 """

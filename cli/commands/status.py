@@ -1,7 +1,7 @@
-"""``pledger status``: says on one screen how things stand for whoever types it.
+"""``pledger status``: shows the status of the workspace, the agency and its node on one screen.
 
-The command asks no question, takes no lock and changes nothing. What it cannot find out is named as not
-shown.
+The command asks no question, takes no lock and changes nothing. If some information is unavailable, the
+output says so.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 
 _Found: TypeAlias = tuple[str, Section, NodeStatus | None]
-"""A workspace or an agency: the heading, how it stands, and its node's status if the node answers."""
+"""The status of a workspace or an agency: heading, section, and the node's status if the node answers."""
 
 
 @command("status", "pledger status")
@@ -97,7 +97,6 @@ def _show_next_steps(home: Path, directory: Path) -> None:
 
 
 def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, NodeStatus | None]:
-    """Return how a workspace stands, and its node's status if the node answers."""
     try:
         workspace = open_workspace(home)
         outbox = _outbox_section(workspace)
@@ -136,7 +135,7 @@ def _fetch_own_status(workspace: WorkspaceFolder) -> NodeStatus:
 
 
 def _outbox_section(workspace: WorkspaceFolder) -> Section:
-    """Count the entries that are not finished. With a single agency, a receipt needs no cosignatures."""
+    """Count the waiting, refused and uncertified entries. A ledger with one agency needs no cosignatures."""
     has_witnesses = len(workspace.rosters()[-1].agencies) > 1
     stages = count_stages(workspace.database_path)
     waiting, refused = stages["waiting"], stages["refused"]
@@ -161,7 +160,7 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
 
 
 def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_reached: bool) -> Section:
-    """Say when the key's rights end: as the node says, or else as the office has heard it last."""
+    """Report when the key's rights expire. Ask the node, or use the cached answer if it is unreachable."""
     if passphrase is None:
         return _rights_not_shown(
             say("your passphrase is needed (use --passphrase-file or PLEDGER_PASSPHRASE)")

@@ -1,6 +1,6 @@
-"""Holds the advice on problems and errors, for the terminal and for pages, and puts problems into words.
+"""Defines the advice shown with each problem and error, in the terminal and on pages, and formats problems.
 
-What a rule of the ledger or an answer code of a node means is in ``pledger/spoken.toml``.
+The explanations of the ledger's rules and of a node's problem codes are in ``pledger/spoken.toml``.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Advice:
     """Replaces the message of the problem or error on a page."""
     page_todo: str = ""
     page_doubt: str = ""
-    """Stands above the button "Sign" if the problem is only a doubt, which the signature confirms."""
+    """A warning shown above the button "Sign", for a problem that the user may override by signing."""
     is_worth_again: bool = False
     """Whether pages offer to send a refused entry again, because the node may accept it later."""
 
@@ -165,7 +165,7 @@ _BY_CODE: Mapping[str, Advice] = {
 }
 """Other codes need no advice, because their message is enough."""
 
-_PUT_BACK = Sentence(
+_RESTORE_BACKUP = Sentence(
     "restore your newest backup: pledger staff restore FILE. If you have no backup, create a new key and "
     "get the names and records from a colleague: pledger staff lost"
 )
@@ -201,7 +201,7 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         page_todo=Sentence("Signed lists are kept, and will be sent when the server answers."),
     ),
     DamagedWorkspace: Advice(
-        terminal=_PUT_BACK,
+        terminal=_RESTORE_BACKUP,
         page_todo=Sentence("Restore your newest backup, or get the names and records from a colleague."),
     ),
     StoreError: Advice(
@@ -216,7 +216,7 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
             "answer the questions or correct the problems above, then import the same file again"
         )
     ),
-    LostDatabase: Advice(terminal=_PUT_BACK, page_text=_NOT_CONNECTED),
+    LostDatabase: Advice(terminal=_RESTORE_BACKUP, page_text=_NOT_CONNECTED),
     NoWorkspace: Advice(
         terminal=Sentence(
             "type pledger init or pledger join INVITATION to create a workspace, or specify an existing one "
@@ -276,7 +276,7 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     OSError: Advice(terminal=Sentence("check the path, the disk and the permissions")),
 }
-"""The first class that fits counts. Other errors need no advice, or have it in their message."""
+"""The first matching class wins. Other errors need no advice, or have it in their message."""
 
 
 def advice_for_code(code: str) -> Advice:
@@ -300,8 +300,8 @@ def problem_text(problem: CellProblem) -> str:
     """Return a problem in the current language: the reason, the existing record, and advice."""
     text, existing = reason_text(problem), problem.existing
     if existing is not None and existing.signer is not None:
-        values = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
-        text = say("{text} (recorded as {record}, by {signer}, at {since} UTC)", text, *values)
+        record, signer, since = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
+        text = say("{text} (recorded as {record}, by {signer}, at {since} UTC)", text, record, signer, since)
     elif existing is not None and problem.code in RULES:
         text = say("{text} (recorded as {record})", text, existing.hash.hex()[:16])
     return "; ".join(filter(None, [text, todo_text(problem)]))
@@ -315,7 +315,7 @@ def reason_text(problem: CellProblem) -> str:
 
 
 def todo_text(problem: CellProblem) -> str:
-    """Return the command or the advice that solves a problem; "" if the reason says enough."""
+    """Return the command or the advice that solves a problem; "" if the problem needs no advice."""
     if problem.correction is not None:
         return correction_command(problem) or say(NOTHING_DIFFERS)
     if problem.enrolment is not None:
@@ -332,8 +332,8 @@ def todo_text(problem: CellProblem) -> str:
 
 
 def correction_command(problem: CellProblem) -> str | None:
-    """Return the command that puts a row's values into the record in conflict; None if no field can
-    differ."""
+    """Return the ``pledger correct`` command that updates a conflicting record to the values of the imported
+    row; None if there is nothing to correct."""
     if not (problem.existing and problem.correction):
         return None
     fields = [f"{name}={text}" for name, text in problem.correction]
@@ -356,7 +356,7 @@ def hour_text(hour: int | None) -> str:
 
 
 def worded(problem: CellProblem) -> CellProblem:
-    """Return the problem with `problem_text` as its text, for a page."""
+    """Return a copy of the problem whose text includes the translated reason and advice, for a page."""
     return replace(problem, text=problem_text(problem))
 
 

@@ -1,7 +1,6 @@
-"""Holds the answer of a command before it is shown: a JSON value, and lines and tables with the same content
-for people.
+"""Defines a command's result before it is printed: a JSON value, and the same content as lines and tables.
 
-``cli.terminal.output`` prints an answer. The functions that make answers do not know the terminal.
+``cli.terminal.output`` prints it, so the functions that build results do not depend on the terminal.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from ledger.errors import LedgerError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Table:
-    """Rows below column names, with a title above."""
+    """A table to print: column names, rows, and an optional title."""
 
     columns: Sequence[str]
     rows: Sequence[Sequence[object]]

@@ -6,11 +6,11 @@ import webbrowser
 from pathlib import Path
 
 TEXT_BROWSERS = ("www-browser", "links", "elinks", "lynx", "w3m")
-"""Text browsers that `webbrowser` starts if there are no windows. They would block the terminal."""
+"""Text browsers that `webbrowser` starts if there is no graphical display. They would block the terminal."""
 
 
 def show_in_browser(address: str) -> bool:
-    """Open an address in the user's browser. Return False if there is no browser with windows."""
+    """Open an address in the user's browser. Return False if there is no graphical browser."""
     try:
         browser = webbrowser.get()
     except webbrowser.Error:

@@ -16,7 +16,7 @@ from pledger.workspace.sync.session import Session
 
 
 def difference_parts(differences: Sequence[Difference]) -> Iterator[Part]:
-    """Yield the differences, and how to correct them."""
+    """Yield a table of the rows that differ from existing records, and a hint about ``--correct``."""
     if differences:
         yield _table_of(differences)
         yield say("To correct all these records, type the command again with --correct.")

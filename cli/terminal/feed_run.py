@@ -1,4 +1,4 @@
-"""Runs ``pledger import --unattended``. The report names no pupil, because a timer stores it."""
+"""Runs ``pledger import --unattended``. The report contains no pupils' names, because schedulers log it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pledger.workspace.feed.source import FeedSource
 from pledger.workspace.sync.session import Session
 
 _SOURCE_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
-_FOR_PEOPLE = (
+_MANUAL_OPTIONS = (
     "sheet",
     "save_reading",
     "notice_hash",
@@ -34,15 +34,17 @@ _FOR_PEOPLE = (
 )
 
 
-def take_source(options: ImportOptions, name: str, last_day: datetime.date | None) -> FeedSource:
-    """Read the source that the options name. The caller has not locked the workspace yet: a pipe may be
-    slow."""
+def read_source(options: ImportOptions, name: str, last_day: datetime.date | None) -> FeedSource:
+    """Check the options of an automatic import, and read its input.
+
+    Call this before locking the workspace, because reading from a pipe may be slow.
+    """
     if not _SOURCE_NAME.fullmatch(name):
         raise Usage(
             "--unattended needs --source NAME; the name can have up to 40 lower-case Latin letters, digits "
             "and dashes"
         )
-    if any(getattr(options, option) for option in _FOR_PEOPLE) or (
+    if any(getattr(options, option) for option in _MANUAL_OPTIONS) or (
         options.assignments and not options.reading
     ):
         raise Usage(

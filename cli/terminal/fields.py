@@ -31,8 +31,8 @@ def typed_fields(kind: Kind) -> list[str]:
     return [name for name in kind.fields if name != UNIT_FIELD]
 
 
-def form_of(kind: Kind, name: str) -> str:
-    """Return which values a field can have, in words."""
+def describe_values(kind: Kind, name: str) -> str:
+    """Return a description of the values that a field allows."""
     part = kind.schema["properties"][name]
     if "enum" in part:
         return ", ".join(part["enum"])
@@ -42,7 +42,7 @@ def form_of(kind: Kind, name: str) -> str:
 
 
 def example_of(kind: Kind) -> str:
-    """Return the command that appends a record of this kind, with gaps for the required values."""
+    """Return a sample ``pledger append`` command for this kind, with placeholders for the required values."""
     gaps = (f"{name}=…" for name in typed_fields(kind) if name in kind.required)
     return " ".join([f"pledger append {kind.name} --pupil LOCAL_ID", *gaps])
 
@@ -69,7 +69,7 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
     `ListRefused` for a typed value that is wrong, and if a required field gets no answer.
     """
     if any(text and name not in kind.fields for name, text in typed.items()):
-        # No answer could mend a misspelt field, so it is refused before any question.
+        # No answer could fix a misspelt field, so it is refused before any question.
         return typed_draft(session.writer(), kind.name, local_id, typed, say("command line"))
     asked = [
         name for name in typed_fields(kind) if not typed.get(name) and (name in kind.required or not typed)
@@ -95,4 +95,4 @@ def _ask_field(session: Session, kind: Kind, name: str) -> str:
     if name == "school_year":
         this_year = school_year(session.now().date())
         return clean(output.ask_choice(f"{question} [{this_year}]", {})) or this_year
-    return clean(output.ask_choice(f"{question}, {form_of(kind, name)}", {}))
+    return clean(output.ask_choice(f"{question}, {describe_values(kind, name)}", {}))

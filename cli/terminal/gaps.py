@@ -1,4 +1,4 @@
-"""Puts into words why a list is empty or incomplete (`pledger.workspace.reports.gaps`), for pages too."""
+"""Explains why a list is empty or incomplete (`pledger.workspace.reports.gaps`), for pages too."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def gap_text(gap: Gap) -> str:
 
 
 def gap_texts(gaps: Iterable[Gap]) -> list[str]:
-    """Return a sentence for each gap."""
+    """Return a sentence for each reason why records are missing from a list."""
     return [gap_text(gap) for gap in gaps]
 
 

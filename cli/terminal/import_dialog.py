@@ -21,8 +21,8 @@ from cli.terminal.options import (
 )
 from cli.terminal.plans import (
     SigningOptions,
+    confirm_plan,
     enrolment_parts,
-    is_shown,
     plan_parts,
     refusal_parts,
     verdicts_value,
@@ -62,7 +62,7 @@ ROWS_SHOWN = 5
 CHOICES_LISTED_MAX = 13
 """Most answers that a question lists without a terminal: all terms and scales, but not all subjects."""
 READING_BYTES_MAX = 256 * 1024
-_OF_COLUMNS = ("column", "columns", "names", "marks")
+_COLUMN_OPTIONS = ("column", "columns", "names", "marks")
 """Options that map columns. With any of them, a remembered mapping is not used."""
 _PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
 """A table, a column, a row, a cell, or a word in a column, as the keys of answers name them."""
@@ -85,7 +85,7 @@ class ImportOptions(SigningOptions):
 
 
 def import_file(session: Session, options: ImportOptions) -> None:
-    """Read the file, have the form filled in, and sign the records."""
+    """Read the file, ask the user how to interpret it, and sign the records."""
     file = ImportedFile(
         name=options.file.name,
         data=read_input(options.file),
@@ -98,7 +98,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
     sheets = file.sheets()
     given = parse_answers(session, options.assignments, sheets.sheets)
     saved = _saved_answers(session, options.reading, sheets) if options.reading else {}
-    file = replace(file, is_anew=bool(options.reading) or any(name in _OF_COLUMNS for name, _ in given))
+    file = replace(file, is_anew=bool(options.reading) or any(name in _COLUMN_OPTIONS for name, _ in given))
     dialog = _Dialog(
         session, options, file.with_answers({**saved, **_only_sheet(options.sheet, sheets), **given})
     )
@@ -129,7 +129,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
 
 
 def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
-    """Return the answers in a saved reading. Periods and subjects saved by 0.1.0 do not count."""
+    """Return the answers in a saved column mapping, without the periods and subjects that 0.1.0 saved."""
     mapping = read_saved(path)
     if (saved := find_saved([mapping], file, school_of(session))) is None:
         raise Usage(
@@ -156,7 +156,7 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
 
 
 def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
-    """Write the mapping of a file, and name the options that it does not contain."""
+    """Save a file's column mapping, and print the answers that the mapping does not include."""
     reading = preview.reading
     if not (reading.kind and reading.mapped):
         output.remark(
@@ -169,7 +169,7 @@ def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
     if rest := {
         key: value
         for key, value in file.answers.items()
-        if key not in saved.answers and key[0] not in _OF_COLUMNS
+        if key not in saved.answers and key[0] not in _COLUMN_OPTIONS
     }:
         output.remark(
             say(
@@ -180,14 +180,15 @@ def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
 
 
 def _options(answers: Answers) -> str:
-    """Return the options that give these answers."""
+    """Format answers as ``--set`` options."""
     return " ".join(
         f"--set {shlex.quote(f'{key_text(key)}={value}')}" for key, value in answers.items() if value
     )
 
 
 def _check_used(given: Answers, preview: Preview) -> None:
-    """Raise `Usage` for an option that has changed no record, unless an open question may be the cause."""
+    """Raise `Usage` for a ``--set`` option that had no effect, unless an open question may be the
+    cause."""
     reading = preview.reading
     unused = [key for key in given if key in reading.unused and given[key] and key[0] != "enrol"]
     if unused and reading.rows and not reading.questions:
@@ -196,14 +197,14 @@ def _check_used(given: Answers, preview: Preview) -> None:
 
 
 class _Dialog:
-    """Holds a file with its answers and its preview, and asks a person for the rest of the form."""
+    """Asks the user the open questions about an imported file, and keeps the answers and the preview."""
 
     def __init__(self, session: Session, options: ImportOptions, file: ImportedFile) -> None:
         self._session, self._options, self._seen = session, options, set[Key]()
         self.file, self.preview = file, self._read(file)
 
     def fill_in(self) -> None:
-        """Ask for each part of the form once, and print the options that repeat the answers."""
+        """Ask each question once, then print the ``--set`` options that would give the same answers."""
         before = self.file.answers
         if self.preview.reading.refused:
             return
@@ -214,7 +215,7 @@ class _Dialog:
                 asked for asked in self.preview.reading.questions if asked.key not in self._seen
             ]:
                 self._ask(questions)
-            self._take(dict(self._ask_pupils()))
+            self._apply(dict(self._ask_pupils()))
         finally:
             if said := {
                 key: value for key, value in self.file.answers.items() if value != before.get(key, "")
@@ -227,8 +228,8 @@ class _Dialog:
             self._session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
         )
 
-    def _take(self, answers: Answers) -> None:
-        """Read the file with further answers. Those that cannot hold are named and asked again."""
+    def _apply(self, answers: Answers) -> None:
+        """Read the file again with more answers. Invalid answers are reported, and asked again."""
         said = {key: value for key, value in answers.items() if value}
         preview = self._read(self.file.with_answers(said)) if said else self.preview
         refused = preview.reading.refused
@@ -239,7 +240,7 @@ class _Dialog:
         else:
             output.remark(refusal_text(refused, preview.reading.answers))
             self._seen -= refused.keys()
-            self._take({key: value for key, value in said.items() if key not in refused})
+            self._apply({key: value for key, value in said.items() if key not in refused})
 
     def _answer(self, question: Question, meanings: Sequence[str] = ()) -> str:
         """Ask until the answer is valid or empty. ``meanings`` are the only choices that are offered."""
@@ -256,7 +257,7 @@ class _Dialog:
                 output.remark(str(error))
 
     def _ask(self, questions: Sequence[Question]) -> None:
-        self._take({question.key: self._answer(question) for question in questions})
+        self._apply({question.key: self._answer(question) for question in questions})
 
     def _ask_form(self) -> None:
         """Ask what to record, for the columns unless they are known, and for the fields."""
@@ -279,13 +280,13 @@ class _Dialog:
             self._ask([Question(name, grid.about[0], grid.sheet.name or grid.key) for name in skipped])
 
     def _ask_columns(self) -> None:
-        """Show the sheet with the suggestions, and then take the columns that a person names."""
+        """Show the sheet with the suggested meanings of its columns, then let the user map more columns."""
         for table in self.preview.reading.tables:
             output.remark_parts(*table_parts(table.layout, self.preview.reading))
         if self.preview.reading.suggested and output.ask_yes(
             say("Accept the suggested meanings of the columns?")
         ):
-            self._take(self.preview.reading.suggested)
+            self._apply(self.preview.reading.suggested)
         prompt = say(
             "Enter another column, such as C, or a setting, such as last=30 or headings=class (Enter to "
             "finish)"
@@ -293,7 +294,7 @@ class _Dialog:
         while typed := output.ask_line(prompt):
             try:
                 sheets = self.file.sheets().sheets
-                self._take(
+                self._apply(
                     parse_answers(self._session, [typed], sheets)
                     if "=" in typed
                     else self._ask_column(_about("column", typed.upper(), sheets))
@@ -382,7 +383,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         )
         output.show_answer(replace(answer, parts=tuple(parts), errors=(ListRefused(problems),)), **value)
     assert plan is not None
-    was_shown = is_shown(plan, parts, yes=options.yes)
+    was_shown = confirm_plan(plan, parts, yes=options.yes)
     recording = sign(session, file, preview, offline=options.offline)
     answer = answer_of(recording)
     if problems:
@@ -430,7 +431,6 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
 
 
 def _pupil_question(unsure: UnsurePupil) -> str:
-    """Return the question that asks which pupil some rows mean, with row numbers, name and reason."""
     rows = ", ".join(map(str, unsure.rows[:ROWS_SHOWN]))
     if (more := len(unsure.rows) - ROWS_SHOWN) > 0:
         rows += " " + say("and {count} more", more)
@@ -451,10 +451,11 @@ def parse_answers(session: Session, assignments: Sequence[str], sheets: Sequence
 
 
 def _about(name: str, typed: str, sheets: Sequence[Sheet]) -> str:
-    """Return the scope of an option's answer. A place may name a sheet; the default is the first sheet.
+    """Return the sheet, column, row or word that a ``--set`` option refers to. The default sheet is the
+    first.
 
-    A bare ``7`` or ``A`` is a word of the file after ``value:``, ``rows:`` and ``class_level:``, or if no
-    column has this name.
+    A bare ``7`` or ``A`` means a cell's text, and not a row or column, after ``value:``, ``rows:`` and
+    ``class_level:``, or if no column has this name.
     """
     match = _PLACE.fullmatch(typed)
     table, is_place, rest = typed.partition("!")
@@ -492,7 +493,6 @@ def _only_sheet(name: str, file: FileSheets) -> Answers:
 
 
 def _notice(options: ImportOptions) -> ShownNotice | None:
-    """Return the privacy notice that families were shown (hash, day, language) from the options, or None."""
     if options.notice_file is None and options.notice_hash is None:
         return None
     if options.shown_on is None or (options.notice_file and options.notice_hash):

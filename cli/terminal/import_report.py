@@ -1,4 +1,4 @@
-"""Puts the reading of an imported file into words, for the terminal and for the office's page."""
+"""Describes how an imported file was interpreted, for the terminal and for the office's page."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from pledger.spoken import spoken, value_text
 from pledger.workspace.importing.preview import Preview
 from pledger.workspace.importing.questions import key_text, meaning_title, title_of
 
-_UNSHOWN = ("org_id", "text_hash", "lang", "channel")
+_HIDDEN_FIELDS = ("org_id", "text_hash", "lang", "channel")
 """Fields that neither the file nor an answer can change."""
 
 
 def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
-    """Yield the kind, the layout of each table, the account of the rows, and the values to sign."""
+    """Yield the preview of an import: kind of record, table layouts, row counts, and values to sign."""
     reading = preview.reading
     if reading.kind:
         yield say("To record: {kind}", title_of(reading.kind))
@@ -63,13 +63,13 @@ def table_parts(layout: Layout, reading: Reading) -> Iterator[Part]:
 
 
 def titles_of(layout: Layout) -> list[str]:
-    """Return the rows above a table's header. A person reads them; the program does not."""
+    """Return the rows above a table's header. They are only displayed; no value is taken from them."""
     top = min(layout.header, default=0)
     return [" ".join(layout.grid.texts(row)) for row in layout.grid.rows if row < top]
 
 
 def rows_text(layout: Layout) -> str:
-    """Return where the header and the pupils of a table are."""
+    """Return a line that gives the row numbers of a table's header and of its pupils."""
     grid, lines = layout.grid, layout.lines
     ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
     header = ", ".join(map(grid.row_name, layout.header))
@@ -77,7 +77,7 @@ def rows_text(layout: Layout) -> str:
 
 
 def column_text(column: Column, suggested: Answers) -> str:
-    """Return the meaning and the facts of a column, or else its suggestion."""
+    """Describe how a column is used: its chosen meaning, a suggested meaning, or why it is ignored."""
     if column.why:
         return say("not imported: {why}", translated(column.why))
     if column.meaning:
@@ -93,7 +93,7 @@ def _meaning_text(said: Mapping[str, str]) -> str:
 
 
 def left_out_lines(account: Account) -> Iterator[str]:
-    """Yield a line for each reason why rows or cells are left out, with all of them."""
+    """Yield a line for each reason for skipping rows or cells, with the rows or cells that it affects."""
     for table in account.tables:
         where = f"{table.file}: " if len(account.tables) > 1 else ""
         for why, rows in table.left_out.items():
@@ -105,7 +105,7 @@ def left_out_lines(account: Account) -> Iterator[str]:
 def value_lines(preview: Preview) -> Iterator[str]:
     """Yield a line for each field that will be signed, with all values, including defaults."""
     for name, counts in preview.values.items():
-        if name not in _UNSHOWN:
+        if name not in _HIDDEN_FIELDS:
             texts = (
                 value_text(name, value, {})
                 + (f" (\N{MULTIPLICATION SIGN}{count})" if len(counts) > 1 else "")
@@ -115,7 +115,7 @@ def value_lines(preview: Preview) -> Iterator[str]:
 
 
 def records_table(preview: Preview) -> Table:
-    """Return each record that will be signed, with the cell, the pupil, and the fields that differ."""
+    """Return a table of the records to sign: source cell, pupil, and the fields that vary between records."""
     drafts = [draft for draft in (preview.plan.drafts if preview.plan else ()) if draft.kind != "notice"]
     names = [
         name for name, counts in preview.values.items() if len(counts) > 1 or counts.total() < len(drafts)
@@ -136,12 +136,12 @@ def records_table(preview: Preview) -> Table:
 
 
 def refusal_text(refused: Mapping[Key, str], answers: Mapping[Key, str]) -> str:
-    """Return the answers that cannot hold, each with the reason."""
+    """Return a text that lists the user's invalid answers, each with the reason."""
     return "; ".join(f"{key_text(key)}={answers[key]}: {translated(why)}" for key, why in refused.items())
 
 
 def _ranges(names: Sequence[str]) -> str:
-    """Return names of rows with neighbours joined: ``1–3, 7``."""
+    """Join consecutive row numbers into ranges: ``1–3, 7``."""
     runs = (
         [name for _, name in run]
         for _, run in groupby(enumerate(names), key=lambda pair: number_of(pair[1]) - pair[0])

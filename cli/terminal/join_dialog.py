@@ -40,7 +40,7 @@ from pledger.protocol.invitation import Invitation, parse_invitation
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 
 LOOK_S = 1.0
-"""Seconds between two looks at the inviting node, while an agency waits for the votes."""
+"""Seconds between polls of the inviting node, while a new agency waits for the votes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,7 +119,7 @@ def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
 
 
 def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], RootKey]) -> InvitedLedger:
-    """Return the ledger once its roster names the agency. The inviting node may be restarted meanwhile."""
+    """Poll until the roster includes the agency, and return the ledger. The other node may restart."""
     code = None
     try:
         output.remark(say("Waiting for the votes…"))

@@ -9,7 +9,7 @@ from cli.terminal import output
 from cli.terminal.advice import cell_problem
 from cli.terminal.answer import Answer, Part
 from cli.terminal.differences import correct_and_report, difference_parts
-from cli.terminal.plans import SigningOptions, is_shown, plan_parts
+from cli.terminal.plans import SigningOptions, confirm_plan, plan_parts
 from cli.terminal.results import answer_of
 from pledger.errors import ListRefused, RowsLeftOut
 from pledger.i18n import say, translated
@@ -39,7 +39,7 @@ def sign_returned(session: Session, files: Sequence[ImportedFile], options: Sign
         output.show_answer(Answer(value=value, parts=tuple(parts), errors=tuple(refusals)))
     if options.dry_run:
         output.show_answer(Answer(value=value, parts=(*parts, say("Nothing was signed.")), errors=errors))
-    was_shown = is_shown(plan, parts, yes=options.yes)
+    was_shown = confirm_plan(plan, parts, yes=options.yes)
     answer = answer_of(record_plan(session, plan, offline=options.offline))
     shown = (*([] if was_shown else parts), *answer.parts)
     output.show_answer(replace(answer, parts=shown, errors=(*answer.errors, *errors)), **value)

@@ -1,4 +1,4 @@
-"""Puts the news of a workspace (`pledger.news`) into words, for commands and pages."""
+"""Defines the message for each notification of a workspace (`pledger.news`), for commands and pages."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "office show which",
     ),
     "family.not_fetched": Sentence(
-        "the families' erasures and objections could not be downloaded, so some may be missing on this "
+        "the families' erasures and objections could not be fetched, so some may be missing on this "
         "computer: {problem}"
     ),
     "log.new_era": Sentence(
@@ -154,7 +154,7 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
 
 
 def news_text(news: News) -> str:
-    """Return the sentence about a piece of news, in the current language."""
+    """Return the message for a notification, in the current language."""
     detail = translated(news.detail)
     if news.rule:
         detail = f"{news.rule}: {translated_under(news.rule, news.detail)}"

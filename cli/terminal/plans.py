@@ -1,4 +1,4 @@
-"""Formats the findings of a list's check as text and JSON, before anything is signed."""
+"""Formats the result of checking a list before it is signed, as text and JSON."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SigningOptions:
-    """The options that say what is signed of a file, and how."""
+    """The command-line options that control which rows of a file are signed, and how."""
 
     skip_bad: bool
     correct: bool
@@ -137,11 +137,11 @@ def refusal_parts(plan: ListPlan) -> Iterator[Part]:
         yield say("… and {count} more", len(wrong) - ROWS_SHOWN)
 
 
-def is_shown(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
+def confirm_plan(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
     """Show the records and ask whether to sign them; raise `Undone` on no. Return whether the user was asked.
 
-    Without a terminal, ``--yes`` is necessary if there is something to sign. So a nightly script must state
-    that it signs, and a script that repeats a list needs no answer.
+    Without a terminal, ``--yes`` is required if there is something to sign. A script that imports the same
+    list again has nothing to sign, and so needs no ``--yes``.
     """
     if yes or not plan.drafts:
         return False

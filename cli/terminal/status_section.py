@@ -1,4 +1,4 @@
-"""Holds a section of ``pledger status``, and puts a node's ``/v1/status`` into words for it."""
+"""Defines a section of the output of ``pledger status``, and formats a node's ``/v1/status`` for it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ AGENCIES_SHOWN = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Section:
-    """What ``pledger status`` says about one thing, as members of a JSON object and as lines."""
+    """One part of the output of ``pledger status``, both as JSON members and as lines of text."""
 
     value: dict[str, Any] = field(default_factory=dict)
     lines: Sequence[str] = ()
@@ -74,7 +74,7 @@ def parse_status(value: Mapping[str, Any]) -> NodeStatus:
 
 
 def node_section(url: str, status: NodeStatus) -> Section:
-    """Say whether a node that has answered records entries."""
+    """Return the section that says whether a reachable node is accepting entries, and if not, why."""
     if status.waiting is None:
         line = say("The node at {url} is accepting entries.", url)
     else:

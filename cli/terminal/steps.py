@@ -1,4 +1,4 @@
-"""Proposes what to type next."""
+"""Suggests which command to run next."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ def is_in_curriculum(text: str) -> bool:
 
 
 def similar_subject(text: str, own: Sequence[str]) -> str:
-    """Return the subject that a text may be a misspelling of, or "". The school's ``own`` come first."""
+    """Return the subject that a text may be a misspelling of, or "". Prefer the school's ``own`` subjects."""
     meant = dict[str, str]()
     for names in _all_subjects():
         own_name = next((name for name in own if name in names), "")

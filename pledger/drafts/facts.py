@@ -1,8 +1,7 @@
-"""Makes records from the exact values of a program. A value is checked, and is never changed.
+"""Builds draft records from values that a program passes to the API. Values are checked, but never converted.
 
-`pledger.drafts.values` reads the cells that people type, and has to guess their meaning. Here nothing is
-guessed: ``01.02.2026`` is no date, and the number 7 is not the mark "7". The checks are the same as for a
-row.
+`pledger.drafts.values` interprets the cells that people type. Here nothing is interpreted: ``01.02.2026`` is
+not a date, and the number 7 is not the mark "7". Otherwise the checks are the same as for an imported row.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ from pledger.errors import CellProblem
 Value: TypeAlias = str | int | datetime.date
 
 SOURCE = "API"
-"""Stands for the name of a file in labels, so that the office's signed lists show where they came from."""
+"""Used in place of a file name in labels, so that the office shows that the records came from the API."""
 NO_TEXT = Sentence("expected a str, but got {type}")
 
 
@@ -50,9 +49,10 @@ class Fact:
     kind: str
     """A key of `Workspace.kinds`."""
     fields: Mapping[str, Value]
-    """The values as the kind's schema wants them. A day is a `datetime.date`, or its ISO text."""
+    """The values, in the types that the kind's schema requires. A date is a `datetime.date`, or its ISO text.
+    """
     confirmed: Collection[str] = field(default=(), kw_only=True)
-    """Codes of the doubts that a person has answered with "it is right", such as ``line.surname``."""
+    """Codes of the warnings that a person has checked and overridden, such as ``line.surname``."""
 
 
 def fact_schemas(record_schema: RecordSchema) -> dict[str, dict[str, Any]]:
@@ -102,7 +102,8 @@ def draft_facts(
 
 
 def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return the values as a record holds them, and an error for each value of a type that no field has."""
+    """Convert values to the types that records store; also return an error for each value of an unsupported
+    type."""
     values, faults = dict[str, Any](), dict[str, str]()
     for name, value in fields.items():
         if type(value) is str or type(value) is int:
@@ -117,7 +118,8 @@ def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str
 
 
 def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
-    """Return an error for each number in a field of texts. The schema would say "7 given; it must be 7"."""
+    """Return an error for each integer in a text field. The schema's own error, "7 given; it must be 7",
+    would confuse."""
     return {
         name: Sentence(NO_TEXT, "int")
         for name, value in values.items()
@@ -128,7 +130,8 @@ def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
 def _content_of(
     fact: Fact, kind: Kind, writer: WriterContext, seen: dict[object, CheckedFields]
 ) -> CheckedFields:
-    """Check the fields of a fact, without the pupil. Most facts repeat a content in ``seen``."""
+    """Check the fields of a fact, without the pupil. Results are cached in ``seen``, because most facts
+    repeat."""
     values, faults = exact_values(fact.fields)
     school = writer.school_of(fact.pupil)
     key = kind.name, school, *values.items(), *faults.items()

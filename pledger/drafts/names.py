@@ -30,8 +30,8 @@ patronymics."""
 
 @lru_cache(maxsize=8192)  # a list of marks repeats each name many times
 def is_called(name: str, written: str) -> bool:
-    """Return whether a name beside a local id can belong to the pupil with this id: ``Сказкина А.`` is
-    enough."""
+    """Return whether a name ``written`` beside a local id is consistent with that pupil's name. ``Сказкина
+    А.`` is enough."""
     shorter, longer = sorted((words_of(name), words_of(written)), key=len)
     return all(any(_words_match(word, longer_word) for longer_word in longer) for word in shorter)
 
@@ -75,7 +75,7 @@ def words_of(name: str) -> tuple[str, ...]:
 
 
 def own_words(name: str) -> list[str]:
-    """Return the words of a name that every spelling of it has: usually surname and first name.
+    """Return the words that appear in every way of writing a name: usually surname and first name.
 
     Initials and the patronymic are left out, because lists may omit the patronymic.
     """
@@ -119,8 +119,8 @@ _FOLLOWING = {
     "у": "ўӳұү",
     "х": "һ",
 }
-"""Cyrillic letters, each with the letters that come after it although Unicode has them elsewhere, or splits
-them into a base and an accent."""
+"""Maps a Cyrillic letter to the letters that follow it in the alphabet, but that Unicode would sort
+elsewhere."""
 _IN_ALPHABET = str.maketrans(
     {
         letter: f"{before}\uffff{place}"
@@ -173,7 +173,6 @@ def _is_patronymic(words: Sequence[str]) -> bool:
 
 
 def _look_same(text: str, other: str) -> bool:
-    """Return whether two texts are equal if look-alike letters count as the same."""
     return _look_of(text) == _look_of(other)
 
 
@@ -201,7 +200,7 @@ _LEVEL = re.compile(r"\d+")
 
 @dataclass(frozen=True, slots=True)
 class KnownPupil:
-    """A pupil of the class register, with the data by which a list can name a pupil."""
+    """A pupil of the class register, with the names and numbers by which imported rows are matched."""
 
     local_id: str
     name: str
@@ -216,7 +215,7 @@ class KnownPupil:
 
     @property
     def numbers(self) -> str:
-        """The pupil's numbers, as a question about namesakes shows them."""
+        """The pupil's local id and second number as one text, shown to tell namesakes apart."""
         return f"{self.local_id} · {self.second_number}" if self.second_number else self.local_id
 
     @property
@@ -225,11 +224,11 @@ class KnownPupil:
         return self.classes[-1][1] if self.classes else ""
 
     def was_in(self, class_name: str, year: str) -> bool:
-        """Return whether the pupil was in a class in a school year; the class ``8`` stands for all classes of
-        this level.
+        """Return whether the pupil was in a class in a school year. The name ``8`` matches every class of
+        year 8.
 
-        For years before the first known year, the number of the class is reduced. Without a year, every class
-        of the pupil counts.
+        For a year before the first known one, the class is inferred by counting back. Without a year, any
+        class of the pupil matches.
         """
         wanted = loose(class_name)
         names = {loose(name) for _, name in self.classes}
@@ -264,13 +263,13 @@ _NUMBERED_CLASS = re.compile(
 
 
 def level_in(class_name: str) -> str:
-    """Return the year of study that a name such as ``7а`` states; "" for a free name such as "SS1A"."""
+    """Return the year of study in a class name such as ``7а``; "" for other names, such as "SS1A"."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)
     return parts[1] if parts else ""
 
 
 def usual_spelling(class_name: str) -> str:
-    """Return ``7Б`` for ``07-Б``. A free name stays as it is, and so does a word as in ``7 Oak``."""
+    """Normalise a class name: ``07-Б`` becomes ``7Б``. Names such as "SS1A" or "7 Oak" are unchanged."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)
     return parts[1] + parts[2] if parts and len(parts[2].rstrip("0123456789")) <= 2 else class_name
 
@@ -281,12 +280,13 @@ class PupilFinder:
 
     pupils: Sequence[KnownPupil]
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """To a pupil's local id: the second number, and the second local id if the child was enrolled twice."""
+    """Maps second numbers, and the second local id of a child who was enrolled twice, to the main local id.
+    """
     _found: dict[str, tuple[KnownPupil, ...]] = field(default_factory=dict, repr=False)
 
     @cached_property
     def by_id(self) -> Mapping[str, KnownPupil]:
-        """Local id to pupil, with the `aliases`."""
+        """The pupils by local id, and also by each of the `aliases`."""
         pupils_by_id = {pupil.local_id: pupil for pupil in self.pupils}
         return pupils_by_id | {
             second_id: pupils_by_id[first_id]
@@ -301,7 +301,6 @@ class PupilFinder:
 
     @cached_property
     def _by_pair(self) -> Mapping[frozenset[str], list[KnownPupil]]:
-        """Pupils by the pairs of words in their names."""
         pupils_by_pair = dict[frozenset[str], list[KnownPupil]]()
         for pupil in self.pupils:
             for pair in _pairs(pupil.name):
@@ -310,7 +309,6 @@ class PupilFinder:
 
     @cached_property
     def _by_word(self) -> Mapping[str, list[KnownPupil]]:
-        """Pupils by the words in their names."""
         pupils_by_word = dict[str, list[KnownPupil]]()
         for pupil in self.pupils:
             for word in {_look_of(word) for word in words_of(pupil.name)}:

@@ -1,4 +1,4 @@
-"""Counts what becomes of the rows of a file: each is taken, asked about, or left out."""
+"""Accounts for every row of an imported file: it is taken, waits for the user's answer, or is left out."""
 
 from __future__ import annotations
 
@@ -12,24 +12,25 @@ from pledger.imports.reading import TableReading
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TableAccount:
-    """The rows of a table that have values, by their names in the sheet."""
+    """The outcome of each non-empty row of an imported table. Rows are identified by their number in the
+    sheet."""
 
     file: str
     size: int
-    """Number of rows with values. It is counted in the sheet, and not from the reading."""
+    """Number of non-empty rows. It is counted in the sheet itself, as an independent check."""
     taken: Sequence[str]
     asked: Sequence[str]
     left_out: Mapping[str, Sequence[str]]
-    """Reason to the rows that are left out for it."""
+    """Maps each reason for skipping to the skipped rows."""
     cells_left_out: Mapping[str, Sequence[str]]
-    """Reason to single cells with marks in rows that are taken."""
+    """Maps each reason for skipping to the skipped cells of rows that are otherwise imported."""
     is_complete: bool
-    """Whether every row has exactly one fate."""
+    """Whether every row has exactly one outcome."""
 
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The account of all tables of a file."""
+    """The outcome of every row in all tables of an imported file."""
 
     tables: Sequence[TableAccount]
 
@@ -45,12 +46,15 @@ class Account:
 
     @property
     def summary(self) -> Sentence:
-        """The sum in words: "34 rows: 32 taken, 2 left out"."""
+        """The totals as a sentence: "34 rows: 32 taken, 2 left out"."""
         counts = self.counts
         if counts["asked"]:
             return Sentence(
                 "{count} row: {taken} taken, {asked} waiting for an answer, {left} left out",
-                *counts.values(),
+                counts["rows"],
+                counts["taken"],
+                counts["asked"],
+                counts["left_out"],
                 plural="{count} rows: {taken} taken, {asked} waiting for an answer, {left} left out",
             )
         return Sentence(
@@ -62,7 +66,7 @@ class Account:
         )
 
     def check(self) -> None:
-        """Raise `ListRefused` unless every row is accounted for. That would be a fault of ours."""
+        """Raise `ListRefused` if a row has no outcome or several, which would be a bug in the importer."""
         text = Sentence("the program has lost track of a row, so nothing is signed: please report this")
         if wrong := [table for table in self.tables if not table.is_complete]:
             raise ListRefused([CellProblem(file=table.file, text=text) for table in wrong])
@@ -73,9 +77,9 @@ def account_of(
     problems: Iterable[CellProblem] = (),
     asked: Iterable[tuple[str, str]] = (),
 ) -> Account:
-    """Return the account of a file. A record that has one of the ``problems`` is left out.
+    """Return the outcome of every row of a file. A record that has one of the ``problems`` is left out.
 
-    ``asked`` has file and cell of further records that wait for an answer.
+    ``asked`` gives the file and cell of any other records that wait for the user's answer.
     """
     waiting = set(asked)
     wrong = {problem.where: problem.text for problem in problems}

@@ -138,7 +138,6 @@ def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
 
 
 def _row_of(data: bytes, at: int) -> int:
-    """Return the number of the row (from 1) that contains the byte at a position."""
     return len(_LINE_END.findall(data, 0, at)) + 1
 
 
@@ -169,9 +168,10 @@ def read_csv(text: str) -> Sheet:
 
 
 def _fit_of(lines: Sequence[str], delimiter: str) -> tuple[float, int]:
-    """Return the share of the first rows that have the usual number of cells, and this number.
+    """Rate a delimiter: return the share of the first rows that have the most common cell count, and that
+    count.
 
-    Rows with a single cell are never usual.
+    Rows with a single cell are not counted as a match.
     """
     rows = islice(_split(lines, delimiter, 0), _SAMPLE_ROWS)
     sizes = Counter(len(cells) for cells, _ in rows if any(cells))
@@ -204,7 +204,7 @@ def _has_row(cell: str, delimiter: str, usual: int) -> bool:
 
 
 def _split_alone(line: str, delimiter: str, usual: int) -> list[str]:
-    """Return the cells of a line with a wrong quote. That quote stays in the text of its cell."""
+    """Split a line that has an unbalanced quote into cells. The quote stays in the text of its cell."""
     with suppress(csv.Error):
         cells = next(csv.reader([line], delimiter=delimiter, escapechar="\\", strict=True))
         if len(cells) == usual:

@@ -31,7 +31,7 @@ _OLD_WORKBOOKS = (
     b"\x09\x04\x06\x00",
     b"\x09\x08",
 )
-"""First bytes of a compound file, and of the workbooks that have none around them."""
+"""First bytes of XLS files: with the compound file container, and the older formats without it."""
 _PAGE = re.compile(r"\s*<(?:!--|!doctype|\?xml|[a-z][a-z0-9]*[\s>])", re.IGNORECASE)
 _FOREIGN = (
     (b"%PDF", "a PDF"),
@@ -56,7 +56,7 @@ class ReadResult:
     sheets: list[Sheet] = field(default_factory=list)
     remark: str = ""
     problem: str = ""
-    """Why the file is no list; ``row`` and ``value`` say where."""
+    """Why the file cannot be read as a list; ``row`` and ``value`` say where."""
     row: int | None = None
     value: str = ""
 

@@ -1,4 +1,4 @@
-"""Holds what a person has said about the columns of a table, and the rows of its pupils."""
+"""Defines the layout of an imported table: the chosen meaning of each column, and the pupils' rows."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ class ColumnMapping:
     """The columns to which a person has given a meaning."""
 
     columns: Sequence[Column]
-    """Columns with the same part of a name are in their order."""
+    """If several columns hold the same part of a name, they are listed in the order in which to join them."""
     headings: str = ""
     """The field that the headings between the pupils give, or ``pupil``; "" if they are ignored."""
     above: Mapping[int, str] = field(default_factory=dict)
-    """Each row to the name that its heading has in answers, such as ``1!12``."""
+    """Maps each row to the scope of the heading above it, such as ``1!12``."""
 
     def having(self, *meanings: str) -> list[Column]:
         """Return the columns with any of ``meanings``."""
@@ -58,23 +58,23 @@ class ColumnMapping:
         return [column for meaning in NAME_FIELDS for column in self.having(meaning)]
 
     def name_in(self, grid: Grid, row: int) -> str:
-        """Return the name as a row writes it; "" if the table has no columns of names."""
+        """Return the pupil's name as it is written in a row; "" if the table has no columns of names."""
         parts = (grid.text(row, column.place) for column in self.name_columns)
         return " ".join(part for part in parts if part.strip("-–—"))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lines:
-    """The rows of a table."""
+    """The rows of a table, divided into pupils' rows and skipped rows."""
 
     rows: Sequence[int]
     """The rows of pupils, from the first to the last."""
     skipped: Mapping[int, str]
     """All other rows with values, each with the reason."""
     headings: Mapping[int, Sequence[int]] = field(default_factory=dict)
-    """Each pupil's row to the rows of the heading above it, if the headings are mapped."""
+    """Maps each pupil's row to the rows of the heading above it, if the user has given headings a meaning."""
     doubtful: frozenset[int] = frozenset()
-    """Rows of a class list that may be no child's, such as a signature."""
+    """Rows of a class list that may not be pupils, such as a teacher's signature line."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,7 +84,7 @@ class Layout:
     grid: Grid
     header: tuple[int, ...]
     like: str
-    """The key of the file's first table with this header, whose mapping holds."""
+    """The key of the file's first table with the same header. This table uses that table's column mapping."""
     columns: Sequence[Column]
     mapping: ColumnMapping
     lines: Lines

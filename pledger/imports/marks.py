@@ -62,7 +62,7 @@ def mark_of(text: str) -> Mark | None:
 
 @lru_cache(maxsize=65536)
 def is_no_mark(text: str) -> bool:
-    """Return whether a cell is empty, or has a sign in place of a missing mark."""
+    """Return whether a cell is empty, or has a placeholder such as "absent" or "-" instead of a mark."""
     return _NO_MARK.fullmatch(plain(text)) is not None
 
 

@@ -1,13 +1,13 @@
-"""Defines a marksheet, which the office gives to a teacher, and reads it back without a guess.
+"""Defines a marksheet, a workbook in which a teacher fills in marks, and reads a completed marksheet.
 
-A marksheet has a title, a hidden *seal*, and the two columns `HEADERS`. The seal holds class, subject, term,
-year and scale, and a checksum over them and the title. So the title that the teacher saw says what is signed.
-The checksum is no secret: it finds mistakes, and the clerk answers for the rest.
+A marksheet has a title, a hidden cell called the *seal*, and the two columns `HEADERS`. The seal contains
+class, subject, term, year and scale, and a checksum over these and the title. So the title that the teacher
+saw always matches what is signed. The checksum is not secret: it detects mistakes, not forgery.
 
-A mark belongs to the name beside it. Everything is found by its text and not by its place, so a teacher may
-sort, add rows and columns, and rename file and tab.
+A mark belongs to the name beside it. Cells are found by their text and not by their position, so a teacher
+may sort, add rows and columns, and rename the file and the tab.
 
-Rejected: a code in each row. People sort the two columns that they see, and the codes would stay behind.
+Rejected: a code in each row. People sort only the two columns that they see, and the codes would not move.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ class MarkRow:
     cell: str
     """The cell of the mark, such as "B7"."""
     fault: str
-    """Why the cell must not be taken as it reads; "" if it may."""
+    """Why the mark cannot be imported, such as being hidden or struck out; "" if it can."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Marksheet:
-    """A marksheet that has come back."""
+    """A marksheet that a teacher has filled in and returned."""
 
     heading: Heading
     rows: Sequence[MarkRow]
@@ -70,19 +70,19 @@ class Marksheet:
 
 
 def format_seal(heading: Heading, title: str, owner: str) -> str:
-    """Return the text of the seal. ``owner`` names ledger and school."""
+    """Return a marksheet's hidden cell: heading and checksum. ``owner`` names ledger and school."""
     facts = json.dumps(asdict(heading), ensure_ascii=False, separators=(",", ":"))
     facts = facts.replace(" ", r"\u0020")  # readers join several spaces
     return f"{_SEAL}{row_checksum(owner, {'title': title, 'facts': facts})} {facts}"
 
 
 def has_marksheet(file: FileSheets, owner: str) -> bool:
-    """Return whether a sheet of a file has a seal that fits its title."""
+    """Return whether a file contains a marksheet whose hidden checksum matches its title."""
     return any(_unseal(sheet, owner) for sheet in file.sheets)
 
 
 def is_list_of_marks(sheet: Sheet) -> bool:
-    """Return whether a sheet is like the hidden one from which a teacher chooses the marks."""
+    """Return whether a sheet looks like the hidden sheet that holds a marksheet's drop-down list of marks."""
     return sheet.is_hidden and sheet.columns == [1]
 
 
@@ -116,7 +116,7 @@ def _seals_in(sheet: Sheet) -> list[str]:
 
 
 def _unseal(sheet: Sheet, owner: str) -> tuple[Heading, set[str]] | None:
-    """Return the heading, and the texts of seal and title; None unless a single seal fits a title."""
+    """Return the heading, and the texts of seal and title; None unless exactly one seal matches a title."""
     seals = _seals_in(sheet)
     if len(seals) != 1:
         return None

@@ -15,7 +15,7 @@ from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 
 _CLASS_MIN = 3
-"""Least number of pupils from one class that show which class a list means."""
+"""Minimum number of recognised pupils from one class that is needed to infer which class a list means."""
 _WHOLE_CLASS = 0.7
 """Share of a class that a list must have to be a list of this class."""
 
@@ -42,9 +42,9 @@ class PupilChooser:
         *,
         has_schools: bool,
     ) -> None:
-        """Look up each mention in the class register. ``mentions`` has the rows that need a pupil.
+        """Look up the pupil of each row in the class register. ``mentions`` has the rows that need a pupil.
 
-        ``has_schools`` is set if a column has sorted out the rows of other schools.
+        ``has_schools`` is set if the rows of other schools were already filtered out by a column.
         """
         self._grid, self._mentions, self._school, self._form = grid, mentions, school, form
         by_id = school.pupils.by_id
@@ -61,10 +61,12 @@ class PupilChooser:
     def choose(
         self, facts: Mapping[int, object], *, needs_notice: bool
     ) -> tuple[dict[int, str], list[UnsurePupil]]:
-        """Return the local id or `NOTHING` for each row that is certain, and the rows that are not.
+        """Return the local id (or `NOTHING`, to skip) for each unambiguous row, and the rows that need a
+        decision.
 
-        ``facts`` is equal for rows about the same thing: two rows with equal facts and the same name may be
-        two children. ``needs_notice`` is set if the records of a pupil who has left need a confirmation.
+        ``facts`` has equal values for rows that record the same fact; two such rows with the same name may be
+        two different children. ``needs_notice`` is set if records for a pupil who has left need a
+        confirmation.
         """
         grid, main_class = self._grid, self._main_class()
         decided = {mention: self._narrow(mention, main_class, needs_notice) for mention in self._found}
@@ -107,7 +109,7 @@ class PupilChooser:
         return chosen, list(unsure.values())
 
     def _answer(self, abouts: Sequence[str]) -> str:
-        """Return a person's answer about a row; refuse a local id that nobody has."""
+        """Return the pupil that the user chose for a row; mark an unknown local id as an invalid answer."""
         answer = self._form.answer("pupil", *abouts)
         if pupil := self._school.pupils.by_id.get(answer):
             return pupil.local_id
@@ -130,7 +132,8 @@ class PupilChooser:
     def _narrow(
         self, mention: Mention, main_class: str, needs_notice: bool
     ) -> tuple[tuple[KnownPupil, ...], str]:
-        """Return the pupils whom a mention can mean, and the reason for a question ("" without a doubt)."""
+        """Return the pupils that a row may refer to, and the reason to ask the user ("" if the match is
+        certain)."""
         pupils, class_name = self._found[mention], mention.class_name
         if not pupils:
             return (), Sentence("not in the class register: who is it?")
@@ -161,7 +164,7 @@ class PupilChooser:
         return pupils, ""
 
     def _main_class(self) -> str:
-        """Return the class that has all certain pupils of the list, if the list has most of that class."""
+        """Return the class of the recognised pupils if the list covers most of that class, or else ""."""
         classes = {loose(pupil.class_name) for pupil in self._sure.values()}
         size = sum(loose(pupil.class_name) in classes for pupil in self._school.pupils.pupils)
         is_whole = len({pupil.local_id for pupil in self._sure.values()}) >= _WHOLE_CLASS * size

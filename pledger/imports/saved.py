@@ -1,7 +1,8 @@
-"""Saves the mapping of a file, for further files with exactly the same header.
+"""Saves a file's column mapping, to reuse it for files with exactly the same header.
 
-A saved mapping says what the columns and their words mean. It has no school year, no term, and no subject
-for a header that names none: the next file may be about another. It names no pupil and no single row.
+A saved mapping says what the columns and the words in them mean. It omits school year, term and subject
+unless a header names them, because they may differ in the next file. It never refers to a pupil or to a
+single row.
 """
 
 from __future__ import annotations
@@ -22,22 +23,22 @@ from pledger.imports.tables import tables_of
 from pledger.imports.words import plain
 
 PERIOD = ("school_year", "term", "date")
-"""The fields that say when something was."""
+"""The fields that give the date or period of a record."""
 _FORMAT = 2
-"""Release 0.1.0 wrote no number."""
+"""The version of the saved format. Release 0.1.0 wrote no version."""
 _OF_TABLES = ("turned", "split", "header")
 _OF_FILES = (*_OF_TABLES, "kind", "scale", "counted_in", "names", "headings", "school", "formulas", "short")
-"""Answers about a sheet or the file that say how the school's program writes it."""
+"""Answers about a sheet or the file that describe the export format of the school's software."""
 _OF_WORDS = (ROWS, VALUE, SUBJECT, "term", "scale", "class_level", "level", "result_type")
-"""The part of the table of values that holds in the next file."""
+"""The fields for which the meanings of words are saved for the next file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedMapping:
-    """The answers that hold for all files with one header."""
+    """The answers that apply to all files with the same header."""
 
     headers: str
-    """The `headers_of` the file."""
+    """The digest of the file's headers, from `headers_of`."""
     lines: tuple[tuple[str, str, str], ...]
     """Each answer as setting, scope and value."""
     is_old: bool = False
@@ -62,7 +63,7 @@ def _digest(value: object) -> str:
 
 
 def find_saved(saved: Sequence[SavedMapping], file: FileSheets, school: SchoolData) -> SavedMapping | None:
-    """Return the last of some mappings that belongs to the headers of a file."""
+    """Return the last mapping in ``saved`` that matches the headers of a file, or None."""
     digests = dict[object, str]()
     for mapping in reversed(saved):
         cuts = tuple(line for line in mapping.lines if line[0] in _OF_TABLES)
@@ -76,14 +77,14 @@ def find_saved(saved: Sequence[SavedMapping], file: FileSheets, school: SchoolDa
 
 
 def is_about_rows(key: Key) -> bool:
-    """Return whether an answer is about single rows or pupils, and so cannot hold for another file."""
+    """Return whether an answer is about single rows or pupils, and so cannot be reused for another file."""
     name, about = key
     is_row = re.fullmatch(r"[\d.]+![A-Z]*\d+", about) is not None
     return name in ("pupil", "enrol", "mark", "line", "last", "name") or (is_row and name != "column")
 
 
 def mapping_of(reading: Reading, file: FileSheets, school: SchoolData) -> SavedMapping:
-    """Return the part of a reading's answers that holds for the next file with the same header."""
+    """Return the user's answers about a file that can be reused for the next file with the same header."""
     answers = reading.answers
     kept = {key: value for key, value in answers.items() if _is_of_mapping(key)}
     for layout in (table.layout for table in reading.tables):
@@ -107,7 +108,8 @@ def _is_of_mapping(key: Key) -> bool:
 
 
 def _is_lasting(name: str, value: str, column: Column, school: SchoolData) -> bool:
-    """Return whether a fact about a column of marks holds in the next file: the header names it."""
+    """Return whether a column's subject, term or similar value can be reused, usually because its header
+    names it."""
     is_written = value != "year" and re.search(
         rf"(?<!\w){re.escape(plain(value))}(?!\w)", plain(column.title)
     )
@@ -136,7 +138,8 @@ def _old_headers_of(file: FileSheets, school: SchoolData) -> str:
 
 
 def _migrated(old: SavedMapping, file: FileSheets, school: SchoolData) -> SavedMapping:
-    """Return a reading of release 0.1.0 with the facts that it took from the headers of marks in each run."""
+    """Upgrade a mapping of release 0.1.0: add the subjects and periods that 0.1.0 read from the headers in
+    each run."""
     columns = (
         column for table in read_file(file, school, old.answers).tables for column in table.layout.columns
     )

@@ -13,9 +13,9 @@ from typing import Literal, TypeAlias
 from pledger.drafts.cells import CELL_CHARS_MAX, clean
 
 Oddity: TypeAlias = Literal["", "struck", "formula", "no_result", "error", "time", "long_number", "quote"]
-"""What the text of a cell does not show: all of it is struck out, it is a formula's stored result, the
-formula has no stored result, it is an error such as ``#N/A``, a time, a number that has lost digits, or the
-cell has a quotation mark that is not closed."""
+"""A property of a cell that its text does not show: struck out, a formula's stored result, a formula without
+a stored result, an error such as ``#N/A``, a time, a number that has lost digits, or an unclosed quotation
+mark."""
 Shown: TypeAlias = tuple[str, Oddity]
 
 FIRST_DAYS = (datetime.date(1899, 12, 30), datetime.date(1904, 1, 1))
@@ -62,7 +62,7 @@ class Sheet:
         return sorted(set[int]().union(*self.rows.values()))
 
     def put(self, row: int, column: int, text: str, oddity: Oddity = "") -> None:
-        """Store a cell's text on a single line. Of a text that no field accepts, keep only the start."""
+        """Store a cell's text as a single line. A text that is too long for any field is truncated."""
         if text := in_line(text):
             self.rows.setdefault(row, {})[column] = text
             if oddity:
@@ -80,7 +80,7 @@ class Sheet:
 
 @lru_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
 def in_line(text: str) -> str:
-    """Return a text as a sheet holds it."""
+    """Return a cell's text cleaned, on a single line, and truncated if it is too long for any field."""
     return clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])
 
 

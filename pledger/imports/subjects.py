@@ -1,4 +1,4 @@
-"""Knows the names of subjects: those of curricula, and those in the school's list."""
+"""Recognises the names of subjects, from standard curricula and from the school's own list."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pledger.drafts.curricula import curricula
 from pledger.imports.words import plain
 
 NOTHING = "-"
-"""The meaning of a word that is to be ignored."""
+"""The answer that tells the importer to ignore a word, row, column or table."""
 
 
 class Subjects:
@@ -29,5 +29,6 @@ class Subjects:
         self._known = known_words | {plain(name): name for name in self.used}
 
     def find(self, text: str) -> str:
-        """Return the subject that a whole text is, or "": ``Татарская литература`` is not ``Литература``."""
+        """Return the subject that the whole text names, or "". ``Татарская литература`` is not
+        ``Литература``."""
         return self._known.get(plain(text), "")

@@ -1,6 +1,7 @@
-"""Suggests the meanings of columns whose headers match exactly. A suggestion signs nothing by itself.
+"""Suggests the meanings of columns whose headers are known. A suggestion applies only if the user accepts it.
 
-An unknown header costs one choice, and only in the first file that has it. So add no word to mend a file.
+An unknown header costs the user one choice, and only in the first file that has it. So do not extend the list
+of headers just to make one particular file work.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ _HEADERS = {
     "result": "награда|диплом|award",
     PLACE: "место|place",
 }
-"""Meaning to its usual headers, beside the names that our own pages and downloads have."""
+"""Maps each meaning to a pattern of its usual headers, in addition to pledger's own labels."""
 
 
 @cache
@@ -50,14 +51,14 @@ def _own_names() -> Mapping[str, frozenset[str]]:
 
 
 def own_meaning(header: str, kind: Kind) -> str:
-    """Return the meaning whose code or label a header is, or ""."""
+    """Return the field whose own name or label equals a column's header, or ""."""
     names = _own_names().get(plain(header), frozenset())
     return next((meaning for meaning in meanings_of(kind) if meaning in names), "")
 
 
 @lru_cache(maxsize=8192)
 def meanings_called(header: str) -> frozenset[str]:
-    """Return the meanings that a whole header names. A word for the pupil may stand beside it."""
+    """Return the fields that a column with this header may contain. A word like "pupil" is ignored."""
     said = " ".join(re.findall(r"\w+", plain(header))) if ":" not in header else ""
     forms = (said, re.sub(rf"^(?:{_PUPIL}) | (?:{_PUPIL})$", "", said))
     usual = {name for name, pattern in _HEADERS.items() for form in forms if re.fullmatch(pattern, form)}
@@ -65,7 +66,7 @@ def meanings_called(header: str) -> frozenset[str]:
 
 
 def suggest(layouts: Sequence[Layout], school: SchoolData, answers: Answers) -> dict[Key, str]:
-    """Return the answers that exact headers and headings suggest, where ``answers`` has none."""
+    """Return suggested answers for the known headers and headings that the user has not answered yet."""
     kind, suggested = school.kinds.get(answers.get(("kind", ""), ""), school.kinds[MARKS]), dict[Key, str]()
     for layout in layouts:
         grid, mapping = layout.grid, layout.mapping

@@ -1,6 +1,6 @@
-"""Cuts the sheets of a file into tables, and finds their headers. A person's answers can set all of it.
+"""Splits the sheets of a file into tables, and finds their headers. The user's answers can override both.
 
-Nothing here gives a record a value: it only decides which cells stand in one column.
+This module never supplies a record's values: it only decides which cells belong to the same column.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _ALL = range(1, 2**31)
 _TOP_ROWS = 40
 """Number of rows in which the header is searched."""
 _PUPILS_MIN = 3
-"""Least number of known pupils that show a second column of names, or a row of names."""
+"""Minimum number of known pupils that is needed to detect a second column of names, or a row of names."""
 _TABLES_MAX = 200
 """Most tables that are found in a sheet."""
 
@@ -36,11 +36,11 @@ class Table:
     grid: Grid
     header: tuple[int, ...]
     headers: dict[int, tuple[str, ...]]
-    """Each column to the texts above it, from top to bottom and without repetitions."""
+    """Maps each column to its header texts, from top to bottom and without repetitions."""
     has_pupils: bool
     """Whether it names a known pupil, or has a header for pupils."""
     is_sure: bool
-    """False if the header may as well be the first child of a class list."""
+    """False if the supposed header row could also be the first pupil of a class list."""
 
 
 def tables_of(file: FileSheets, school: SchoolData, form: Form) -> Iterator[Table]:
@@ -122,7 +122,8 @@ def _place_of(grid: Grid, row: int, meanings: Sequence[str]) -> int:
 
 
 def _is_header_part(grid: Grid, row: int, left: int, *, is_above: bool) -> bool:
-    """Return whether a row beside the header adds to it. A title begins above the names, or left of them."""
+    """Return whether an adjacent row belongs to the header. A title row starts in or left of the names'
+    column."""
     cells = grid.sheet.rows.get(row)
     if not cells or any(text.endswith(":") for text in cells.values()):
         return False
@@ -165,7 +166,7 @@ def _parts_of(grid: Grid, school: SchoolData, form: Form) -> list[Grid]:
 
 
 def _side_by_side(grid: Grid, known: Sequence[tuple[int, int]]) -> list[int]:
-    """Return the columns where further tables begin: the header for names, or other pupils, come again."""
+    """Return the columns where side-by-side tables begin, found by a repeated header or column of names."""
     names = list[int]()
     for row in grid.rows[:_TOP_ROWS]:
         if first := _place_of(grid, row, NAME_FIELDS):
@@ -182,7 +183,7 @@ def _side_by_side(grid: Grid, known: Sequence[tuple[int, int]]) -> list[int]:
 
 
 def _next_table(grid: Grid, school: SchoolData) -> int:
-    """Return the row where a table with another header begins, or 0. The first mapping must not reach it."""
+    """Return the row where a table with a different header begins, or 0. That table needs its own mapping."""
     rows, (header, left) = grid.sheet.rows, _find_header(grid, school)
     known = [rows[row] for row in header]
     below = [row for row in grid.rows if header and row > header[-1]]

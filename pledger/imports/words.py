@@ -78,7 +78,7 @@ def terms_in(text: str) -> frozenset[str]:
 
 @lru_cache(maxsize=8192)
 def term_of(text: str) -> str:
-    """Return the term that a whole text is, or "": ``Summer Hill School`` is no term."""
+    """Return the school term that the whole text names, or "". ``Summer Hill School`` is not a term."""
     is_whole = any(
         form.fullmatch(plain(text).rstrip(".")) for form in (_TERM, _CODE, _SEASON, _SHORT, _YEARLY)
     )
@@ -112,7 +112,7 @@ _DAYS = (
 
 @lru_cache(maxsize=8192)
 def days_in(text: str) -> tuple[str, ...]:
-    """Return the days in a text, as ``2026-09-01``. A `SLASHED_DAY` is ignored."""
+    """Return the dates in a text, as ``2026-09-01``. Ambiguous dates such as ``03/04/2026`` are ignored."""
     text, days = plain(text), dict[str, None]()
     for pattern in _DAYS:
         for match in pattern.finditer(text):

@@ -158,7 +158,7 @@ class Workbook:
 
 
 def _text_of(item: Element) -> Shown:
-    """Return a text without its struck-out parts and without the hidden reading aid of Japanese."""
+    """Return a cell's text without struck-out parts and without Japanese phonetic guides (furigana)."""
     runs = [(item.findtext("{*}t") or "", False)]
     runs += [(run.findtext("{*}t") or "", _is_struck(run.find("{*}rPr"))) for run in item.iterfind("{*}r")]
     kept = "".join(text for text, is_struck in runs if not is_struck).strip()
@@ -167,7 +167,7 @@ def _text_of(item: Element) -> Shown:
 
 
 def _escaped_character(match: re.Match[str]) -> str:
-    """Return the character for a code such as ``_x000D_``. Half a surrogate pair is no character."""
+    """Return the character for a code such as ``_x000D_``. A lone surrogate becomes "?"."""
     return chr(int(match[1], 16)).encode(errors="replace").decode()
 
 
@@ -177,5 +177,4 @@ def _is_struck(font: Element | None) -> bool:
 
 
 def _normal_path(path: str) -> str:
-    """Return a path in the form in which names of parts are compared."""
     return posixpath.normpath(path.replace("\\", "/")).strip("/").lower()

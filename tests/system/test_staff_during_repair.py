@@ -253,7 +253,7 @@ def test_a_clerk_is_not_led_back_to_an_era_that_is_over(town: Town, tmp_path: Pa
     wait_for(lambda: town.running["district"].status()["is_sequencing"], "the old copy to go on")
     before = clerk.entries()
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-20", "--pupil", "7a-01", code=None)
-    assert "was in test/district/2 already" in said.stderr
+    assert "had already moved on to test/district/2" in said.stderr
     assert clerk.entries()[: len(before)] == before
     assert [entry.state for entry in clerk.entries()[len(before) :]] in ([], ["waiting"])
 

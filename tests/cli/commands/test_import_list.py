@@ -136,9 +136,9 @@ def test_a_row_that_the_program_loses_stops_the_signing(
         ("term:B=q9", "choose one of"),
         ("header=40", "no values in that row or column"),
         ("column:A=hours", "no such field"),
-        ("column:Z=-", "nothing in this file"),
-        ("hours=12", "nothing in this file"),
-        ("term:2!=q2", "nothing in this file"),
+        ("column:Z=-", "does not apply to anything"),
+        ("hours=12", "does not apply to anything"),
+        ("term:2!=q2", "does not apply to anything"),
         ("pupil:2=nobody", "no pupil has this local id"),
     ],
 )
@@ -150,7 +150,10 @@ def test_an_answer_that_cannot_hold_is_refused_with_the_reason(
 
 
 def test_a_field_that_every_row_contradicts_is_refused(computer: Computer) -> None:
-    assert "nothing in this file" in imported(computer, HEAD + GOOD + MORE, "--set=term=q3", code=2)["text"]
+    assert (
+        "does not apply to anything"
+        in imported(computer, HEAD + GOOD + MORE, "--set=term=q3", code=2)["text"]
+    )
 
 
 def test_nothing_but_the_columns_passes_to_the_next_file_with_the_same_header(computer: Computer) -> None:

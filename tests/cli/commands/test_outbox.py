@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from cli.commands import outbox as outbox_command
-from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
+from cli.commands.outbox import FIRST_S, LONGEST_S, is_temporary, pauses
 from cli.terminal.options import now
 from ledger.errors import VerificationError
 from pledger.client import http_exchange
@@ -153,7 +153,7 @@ def test_pauses_double_to_a_bound_with_jitter() -> None:
     ],
 )
 def test_only_a_missing_or_busy_node_is_tried_again(error: Any, passes: bool) -> None:
-    assert is_passing(error) is passes
+    assert is_temporary(error) is passes
 
 
 # A grant that ended.

@@ -86,11 +86,13 @@ def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None
         read_key_file(tmp_path / "node.keys", wrong)
 
 
-@pytest.mark.parametrize("variable", ["PLEDGER_PASSPHRASE", "PLEDGER_ROOT_PASSPHRASE"])
+@pytest.mark.parametrize(
+    ("use", "variable"), [("log", "PLEDGER_PASSPHRASE"), ("root", "PLEDGER_ROOT_PASSPHRASE")]
+)
 def test_a_wrong_passphrase_from_the_environment_names_its_variable(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, use: str, variable: str
 ) -> None:
-    write(tmp_path / "node.keys")
+    write_key_file(tmp_path / "node.keys", "district", {use: bytes(32)}, PASSPHRASE, os.urandom, cost=CHEAP)
     monkeypatch.setenv(variable, "a wrong passphrase")
     with pytest.raises(VerificationError, match=rf"{variable} does not unlock .*node\.keys$"):
         read_key_file(tmp_path / "node.keys", "a wrong passphrase")

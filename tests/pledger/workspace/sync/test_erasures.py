@@ -403,4 +403,4 @@ def test_a_command_says_that_news_or_proofs_did_not_arrive(clerk: Clerk, failing
             patch.setattr(ErasureProofs if failing == "answer" else StaffQuestions, failing, fail)
             assert "could not be fetched" in news(clerk)
         said = news(clerk)
-        assert "could not be downloaded" not in said and UNPROVEN in said
+        assert "could not be fetched" not in said and UNPROVEN in said

@@ -180,4 +180,4 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     town.stop(*NAMES)
     said = clerk.type("outbox", "send")
     assert (said.stdout, clerk.entries()) == ("nothing to send\n", [kept])
-    assert "could not be downloaded" in said.stderr and "conflicts with" not in said.stderr
+    assert "could not be fetched" in said.stderr and "conflicts with" not in said.stderr
