@@ -21,8 +21,8 @@ from cli.terminal.options import (
 )
 from cli.terminal.plans import (
     SigningOptions,
+    confirm_plan,
     enrolment_parts,
-    is_shown,
     plan_parts,
     refusal_parts,
     verdicts_value,
@@ -62,7 +62,7 @@ ROWS_SHOWN = 5
 CHOICES_LISTED_MAX = 13
 """Most answers that a question lists without a terminal: all terms and scales, but not all subjects."""
 READING_BYTES_MAX = 256 * 1024
-_OF_COLUMNS = ("column", "columns", "names", "marks")
+_COLUMN_OPTIONS = ("column", "columns", "names", "marks")
 """Options that map columns. With any of them, a remembered mapping is not used."""
 _PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
 """A table, a column, a row, a cell, or a word in a column, as the keys of answers name them."""
@@ -85,7 +85,7 @@ class ImportOptions(SigningOptions):
 
 
 def import_file(session: Session, options: ImportOptions) -> None:
-    """Read the file, have the form filled in, and sign the records."""
+    """Read the file, ask the user how to interpret it, and sign the records."""
     file = ImportedFile(
         name=options.file.name,
         data=read_input(options.file),
@@ -98,7 +98,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
     sheets = file.sheets()
     given = parse_answers(session, options.assignments, sheets.sheets)
     saved = _saved_answers(session, options.reading, sheets) if options.reading else {}
-    file = replace(file, is_anew=bool(options.reading) or any(name in _OF_COLUMNS for name, _ in given))
+    file = replace(file, is_anew=bool(options.reading) or any(name in _COLUMN_OPTIONS for name, _ in given))
     dialog = _Dialog(
         session, options, file.with_answers({**saved, **_only_sheet(options.sheet, sheets), **given})
     )
@@ -118,8 +118,8 @@ def import_file(session: Session, options: ImportOptions) -> None:
         _save_mapping(options.save_reading, file, preview)
     if preview.reading.kind == CLASS_LIST and file.notice is None:
         raise Usage(
-            "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
-            "--shown-on DATE",
+            "{file} is a class list: the families must be given a privacy notice first. Add --notice-file "
+            "FILE --shown-on DATE",
             options.file.name,
         )
     if options.correct:
@@ -129,7 +129,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
 
 
 def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
-    """Return the answers in a saved reading. Periods and subjects saved by 0.1.0 do not count."""
+    """Return the answers in a saved column mapping, without the periods and subjects that 0.1.0 saved."""
     mapping = read_saved(path)
     if (saved := find_saved([mapping], file, school_of(session))) is None:
         raise Usage(
@@ -146,7 +146,8 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
     if fixed:
         output.remark(
             say(
-                "Period and subject in {path} are not used. If they are right, add {options}",
+                "The period and subject saved in {path} are ignored. If they apply to this file too, add "
+                "{options}",
                 path,
                 _options(fixed),
             )
@@ -155,47 +156,55 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
 
 
 def _save_mapping(path: Path, file: ImportedFile, preview: Preview) -> None:
-    """Write the mapping of a file, and name the options that it does not contain."""
+    """Save a file's column mapping, and print the answers that the mapping does not include."""
     reading = preview.reading
     if not (reading.kind and reading.mapped):
-        output.remark(say("{path} is not written: say first what to record, and what the columns are.", path))
+        output.remark(
+            say("{path} was not saved: first specify what to record, and what the columns contain.", path)
+        )
         return
     saved = mapping_of(reading, file.sheets(), preview.school)
     create_file(path, format_saved(saved))
-    output.remark(say("{path}: the mapping of the columns", path))
+    output.remark(say("The column mapping was saved in {path}", path))
     if rest := {
         key: value
         for key, value in file.answers.items()
-        if key not in saved.answers and key[0] not in _OF_COLUMNS
+        if key not in saved.answers and key[0] not in _COLUMN_OPTIONS
     }:
-        output.remark(say("Not saved, because the next file may differ: {options}", _options(rest)))
+        output.remark(
+            say(
+                "These answers were not saved, because they may be different for the next file: {options}",
+                _options(rest),
+            )
+        )
 
 
 def _options(answers: Answers) -> str:
-    """Return the options that give these answers."""
+    """Format answers as ``--set`` options."""
     return " ".join(
         f"--set {shlex.quote(f'{key_text(key)}={value}')}" for key, value in answers.items() if value
     )
 
 
 def _check_used(given: Answers, preview: Preview) -> None:
-    """Raise `Usage` for an option that has changed no record, unless an open question may be the cause."""
+    """Raise `Usage` for a ``--set`` option that had no effect, unless an open question may be the
+    cause."""
     reading = preview.reading
     unused = [key for key in given if key in reading.unused and given[key] and key[0] != "enrol"]
     if unused and reading.rows and not reading.questions:
-        why = Sentence("nothing in this file needs or has this: leave the option out")
+        why = Sentence("this option does not apply to anything in the file: leave it out")
         raise Usage("--set {refusal}", refusal_text(dict.fromkeys(unused, why), given))
 
 
 class _Dialog:
-    """Holds a file with its answers and its preview, and asks a person for the rest of the form."""
+    """Asks the user the open questions about an imported file, and keeps the answers and the preview."""
 
     def __init__(self, session: Session, options: ImportOptions, file: ImportedFile) -> None:
         self._session, self._options, self._seen = session, options, set[Key]()
         self.file, self.preview = file, self._read(file)
 
     def fill_in(self) -> None:
-        """Ask for each part of the form once, and print the options that repeat the answers."""
+        """Ask each question once, then print the ``--set`` options that would give the same answers."""
         before = self.file.answers
         if self.preview.reading.refused:
             return
@@ -206,7 +215,7 @@ class _Dialog:
                 asked for asked in self.preview.reading.questions if asked.key not in self._seen
             ]:
                 self._ask(questions)
-            self._take(dict(self._ask_pupils()))
+            self._apply(dict(self._ask_pupils()))
         finally:
             if said := {
                 key: value for key, value in self.file.answers.items() if value != before.get(key, "")
@@ -219,8 +228,8 @@ class _Dialog:
             self._session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
         )
 
-    def _take(self, answers: Answers) -> None:
-        """Read the file with further answers. Those that cannot hold are named and asked again."""
+    def _apply(self, answers: Answers) -> None:
+        """Read the file again with more answers. Invalid answers are reported, and asked again."""
         said = {key: value for key, value in answers.items() if value}
         preview = self._read(self.file.with_answers(said)) if said else self.preview
         refused = preview.reading.refused
@@ -231,7 +240,7 @@ class _Dialog:
         else:
             output.remark(refusal_text(refused, preview.reading.answers))
             self._seen -= refused.keys()
-            self._take({key: value for key, value in said.items() if key not in refused})
+            self._apply({key: value for key, value in said.items() if key not in refused})
 
     def _answer(self, question: Question, meanings: Sequence[str] = ()) -> str:
         """Ask until the answer is valid or empty. ``meanings`` are the only choices that are offered."""
@@ -248,7 +257,7 @@ class _Dialog:
                 output.remark(str(error))
 
     def _ask(self, questions: Sequence[Question]) -> None:
-        self._take({question.key: self._answer(question) for question in questions})
+        self._apply({question.key: self._answer(question) for question in questions})
 
     def _ask_form(self) -> None:
         """Ask what to record, for the columns unless they are known, and for the fields."""
@@ -271,18 +280,21 @@ class _Dialog:
             self._ask([Question(name, grid.about[0], grid.sheet.name or grid.key) for name in skipped])
 
     def _ask_columns(self) -> None:
-        """Show the sheet with the suggestions, and then take the columns that a person names."""
+        """Show the sheet with the suggested meanings of its columns, then let the user map more columns."""
         for table in self.preview.reading.tables:
             output.remark_parts(*table_parts(table.layout, self.preview.reading))
-        if self.preview.reading.suggested and output.ask_yes(say("Accept the columns whose headers match?")):
-            self._take(self.preview.reading.suggested)
+        if self.preview.reading.suggested and output.ask_yes(
+            say("Accept the suggested meanings of the columns?")
+        ):
+            self._apply(self.preview.reading.suggested)
         prompt = say(
-            "A further column, such as C, or a setting, such as last=30 or headings=class (or nothing)"
+            "Enter another column, such as C, or a setting, such as last=30 or headings=class (Enter to "
+            "finish)"
         )
         while typed := output.ask_line(prompt):
             try:
                 sheets = self.file.sheets().sheets
-                self._take(
+                self._apply(
                     parse_answers(self._session, [typed], sheets)
                     if "=" in typed
                     else self._ask_column(_about("column", typed.upper(), sheets))
@@ -295,11 +307,13 @@ class _Dialog:
         reading = self.preview.reading
         titles = {column.about: column.title for table in reading.tables for column in table.layout.columns}
         if about not in titles:
-            raise Usage("this table has no values there")
+            raise Usage("the table has no values in that row or column")
         meanings = (NOTHING, *meanings_of(self.preview.school.kinds[reading.kind]))
         said = {("column", about): self._answer(Question("column", about, titles[about]), meanings)}
         if said["column", about] == VALUE:
-            output.remark(say("Answer only if it differs from column to column."))
+            output.remark(
+                say("Give the subject and the term here only if they differ from column to column.")
+            )
             said |= {
                 (name, about): self._answer(Question(name, about, titles[about]))
                 for name in (SUBJECT, "term")
@@ -350,7 +364,9 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
     }
     if plan is None and not problems:
         why = say("The program found nothing to record in this file.")
-        advice = say("If it has misread the file, correct that with --set: see pledger import --help.")
+        advice = say(
+            "If the file was read incorrectly, describe its layout with --set: see pledger import --help."
+        )
         output.show({**value, "exit_code": output.INCOMPLETE}, *parts, why, advice)
         output.finish(output.INCOMPLETE)
     if options.dry_run:
@@ -367,7 +383,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         )
         output.show_answer(replace(answer, parts=tuple(parts), errors=(ListRefused(problems),)), **value)
     assert plan is not None
-    was_shown = is_shown(plan, parts, yes=options.yes)
+    was_shown = confirm_plan(plan, parts, yes=options.yes)
     recording = sign(session, file, preview, offline=options.offline)
     answer = answer_of(recording)
     if problems:
@@ -387,7 +403,7 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
         question.field in ("kind", "names", "marks") for question in reading.questions
     ):
         text = say(
-            "Add --set columns={answer} to accept the columns whose headers match: {options}",
+            "Add --set columns={answer} to accept the suggested meanings of the columns: {options}",
             EXACT,
             _options(reading.suggested),
         )
@@ -415,7 +431,6 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
 
 
 def _pupil_question(unsure: UnsurePupil) -> str:
-    """Return the question that asks which pupil some rows mean, with row numbers, name and reason."""
     rows = ", ".join(map(str, unsure.rows[:ROWS_SHOWN]))
     if (more := len(unsure.rows) - ROWS_SHOWN) > 0:
         rows += " " + say("and {count} more", more)
@@ -436,10 +451,11 @@ def parse_answers(session: Session, assignments: Sequence[str], sheets: Sequence
 
 
 def _about(name: str, typed: str, sheets: Sequence[Sheet]) -> str:
-    """Return the scope of an option's answer. A place may name a sheet; the default is the first sheet.
+    """Return the sheet, column, row or word that a ``--set`` option refers to. The default sheet is the
+    first.
 
-    A bare ``7`` or ``A`` is a word of the file after ``value:``, ``rows:`` and ``class_level:``, or if no
-    column has this name.
+    A bare ``7`` or ``A`` means a cell's text, and not a row or column, after ``value:``, ``rows:`` and
+    ``class_level:``, or if no column has this name.
     """
     match = _PLACE.fullmatch(typed)
     table, is_place, rest = typed.partition("!")
@@ -477,7 +493,6 @@ def _only_sheet(name: str, file: FileSheets) -> Answers:
 
 
 def _notice(options: ImportOptions) -> ShownNotice | None:
-    """Return the privacy notice that families were shown (hash, day, language) from the options, or None."""
     if options.notice_file is None and options.notice_hash is None:
         return None
     if options.shown_on is None or (options.notice_file and options.notice_hash):
@@ -495,5 +510,5 @@ def read_input(path: Path) -> bytes:
 def read_saved(path: Path) -> SavedMapping:
     """Read a file written by ``--save-reading``. Raises `Usage` for any other file."""
     if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
-        raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
+        raise Usage("{path} is not a saved column mapping: create one with --save-reading", path)
     return saved

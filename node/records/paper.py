@@ -334,7 +334,7 @@ class PaperRequests:
 
 
 def _says_no(first: Envelope, held: PortfolioRecords) -> bool:
-    """Return whether a staff request only protects the records: it cancels a slip, or its form `is_restrictive`."""
+    """Return whether a staff request only protects records: it cancels a slip, or is restrictive."""
     match first.arguments:
         case {"action": str(action), "arguments": dict(arguments)} if first.name == PAPER:
             return is_restrictive(replace(first, name=action, arguments=arguments), held)

@@ -110,7 +110,7 @@ def test_the_account_and_every_value_are_shown_before_the_question(computer: Com
     path = computer.file("list.csv", f"{JOURNAL}Придумов Елисей;н\nСредний балл;4,3\n")
     shown = computer.type("import", path, "--offline", *FACTS, "--set=pupil:5=-", answer="n\n", code=2).stderr
     before = shown.partition("[y/N]")[0]
-    assert "6 rows: 3 taken, 3 left out" in before and "row 6: outside of the pupils' rows" in before
+    assert "6 rows: 3 taken, 3 left out" in before and "row 6: below the last row of pupils" in before
     assert (
         "Type of mark: " in before and "Mark: 4 (×2); 5 (×1)" in before and "Выдумкина Варвара 7а" in before
     )
@@ -134,11 +134,11 @@ def test_a_row_that_the_program_loses_stops_the_signing(
     [
         ("colour=red", "no field colour"),
         ("term:B=q9", "choose one of"),
-        ("header=40", "no values there"),
+        ("header=40", "no values in that row or column"),
         ("column:A=hours", "no such field"),
-        ("column:Z=-", "nothing in this file"),
-        ("hours=12", "nothing in this file"),
-        ("term:2!=q2", "nothing in this file"),
+        ("column:Z=-", "does not apply to anything"),
+        ("hours=12", "does not apply to anything"),
+        ("term:2!=q2", "does not apply to anything"),
         ("pupil:2=nobody", "no pupil has this local id"),
     ],
 )
@@ -150,7 +150,10 @@ def test_an_answer_that_cannot_hold_is_refused_with_the_reason(
 
 
 def test_a_field_that_every_row_contradicts_is_refused(computer: Computer) -> None:
-    assert "nothing in this file" in imported(computer, HEAD + GOOD + MORE, "--set=term=q3", code=2)["text"]
+    assert (
+        "does not apply to anything"
+        in imported(computer, HEAD + GOOD + MORE, "--set=term=q3", code=2)["text"]
+    )
 
 
 def test_nothing_but_the_columns_passes_to_the_next_file_with_the_same_header(computer: Computer) -> None:

@@ -86,6 +86,20 @@ def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None
         read_key_file(tmp_path / "node.keys", wrong)
 
 
+@pytest.mark.parametrize(
+    ("use", "variable"), [("log", "PLEDGER_PASSPHRASE"), ("root", "PLEDGER_ROOT_PASSPHRASE")]
+)
+def test_a_wrong_passphrase_from_the_environment_names_its_variable(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, use: str, variable: str
+) -> None:
+    write_key_file(tmp_path / "node.keys", "district", {use: bytes(32)}, PASSPHRASE, os.urandom, cost=CHEAP)
+    monkeypatch.setenv(variable, "a wrong passphrase")
+    with pytest.raises(VerificationError, match=rf"{variable} does not unlock .*node\.keys$"):
+        read_key_file(tmp_path / "node.keys", "a wrong passphrase")
+    with pytest.raises(VerificationError, match=r"^(?!.*PLEDGER_)"):
+        read_key_file(tmp_path / "node.keys", "a typed passphrase")
+
+
 def test_an_empty_passphrase_is_refused_on_both_sides(tmp_path: Path) -> None:
     with pytest.raises(Malformed, match="passphrase"):
         write(tmp_path / "node.keys", passphrase="")
