@@ -98,7 +98,7 @@ shorten_option = click.option(
     "pledger roster draft --next --record-schema russia -o roster-2.json",
 )
 @click.argument("agencies", nargs=-1, type=EXISTING_FILE)
-@click.option("-o", "target", required=True, type=FILE)
+@click.option("-o", "target", required=True, type=FILE, help="Write the draft to this file.")
 @click.option(
     "--next", "is_next", is_flag=True, help="Draft the version that follows the newest roster in --dir."
 )
@@ -213,7 +213,7 @@ def recovery_key_command(
     "pledger roster sign roster-2.json --root-key /media/stick/root.key -o district.sig",
 )
 @click.argument("roster_file", type=EXISTING_FILE)
-@click.option("-o", "target", required=True, type=FILE)
+@click.option("-o", "target", required=True, type=FILE, help="Write the signature to this file.")
 @click.option(
     "--recovery-key-file",
     type=EXISTING_FILE,

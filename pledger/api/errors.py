@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import pledger
 from ledger.errors import LedgerError, Refused
+from pledger import __all__ as exported_names
 from pledger.api.results import Problem, Rejected
 from pledger.drafts.rows import LOCAL_ID
 from pledger.errors import CellProblem, ListRefused
@@ -29,7 +29,7 @@ def public_errors() -> Iterator[None]:
             raise Unreachable("{code}: {detail}", error.problem.code, error.problem.detail) from error
         raise Rejected([Problem(index=None, code=error.problem.code, text=error.problem.detail)]) from None
     except LedgerError as error:
-        exported = next(base for base in type(error).__mro__ if getattr(pledger, base.__name__, None) is base)
+        exported = next(base for base in type(error).__mro__ if base.__name__ in exported_names)
         if exported is type(error):
             raise
         raise exported(error.args[0]) from error

@@ -249,7 +249,7 @@ def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "agency.json"
     file.write_bytes(b"[" * 4_500 + b"]" * 4_500)
     said = say("roster", "draft", file, "-o", tmp_path / "roster.json", code=2)
-    assert "more than 32 objects and lists" in said
+    assert "nested more than 32 levels" in said
 
 
 def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:

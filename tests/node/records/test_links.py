@@ -306,7 +306,7 @@ def test_no_clerk_of_another_school_gives_a_certificate(office: OfficeStaff, sch
             who.ask("certificate", **asked)
         )
     asked |= terms(os.urandom(16), BORIS[2])
-    assert "cannot be shown to others now" in str(office.clerk.ask("certificate", **asked))
+    assert "can no longer be shown to others" in str(office.clerk.ask("certificate", **asked))
 
 
 def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
