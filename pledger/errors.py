@@ -12,8 +12,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
+
+_Error = TypeVar("_Error", bound=LedgerError)
+
+
+def with_advice(error: _Error, code: str) -> _Error:
+    """Return ``error`` with the code under which ``cli.terminal.advice`` has a command or option to suggest.
+
+    Messages name no commands or options, because they also reach pages and programs.
+    """
+    error.advice_code = code
+    return error
 
 
 class Usage(Malformed):
@@ -26,9 +38,9 @@ class OtherCopy(Usage):
     def __init__(self, agency: str, url: str) -> None:
         """Keep the address at which the copy answers."""
         super().__init__(
-            "another copy of the node of {agency} answers at {url}, and two copies must never both record. "
-            "Staff and agencies reach that copy, so keep it, and do not run this one. If this one is to "
-            "replace it, stop that copy first",
+            "another copy of the node of {agency} is running at {url}, and two copies must never both write "
+            "to the log. Staff and other agencies connect to that copy, so keep it and do not start this "
+            "one. To replace it with this one, stop it first",
             agency,
             url,
         )
@@ -77,8 +89,8 @@ class DamagedWorkspace(StoreError):
     def __init__(self, path: Path, detail: object) -> None:
         """Name the file, the damaged part, and the ways back."""
         super().__init__(
-            "{path} is damaged, or from another staff key or version ({detail}). Put your "
-            "newest backup back, or take names and records from a colleague",
+            "{path} is damaged, or was written with another staff key or program version ({detail}). "
+            "Restore your newest backup, or get the names and records from a colleague",
             path,
             detail,
         )
@@ -159,7 +171,7 @@ class UnreadableSource(LedgerError):
 
     def __init__(self, source: str, why: str) -> None:
         """Name the source, and the reason for the refusal."""
-        super().__init__("nothing was taken from the source {source}: {why}", source, why)
+        super().__init__("nothing was imported from the source {source}: {why}", source, why)
 
 
 class ListRefused(LedgerError):
@@ -181,7 +193,9 @@ class RowsLeftOut(LedgerError):
     def __init__(self, problems: Sequence[CellProblem]) -> None:
         """Create the error from the problems of all rows that were left out."""
         count = len({problem.where for problem in problems})
-        super().__init__("{count} place was left out", count, plural="{count} places were left out")
+        super().__init__(
+            "{count} row or cell was not imported", count, plural="{count} rows or cells were not imported"
+        )
         self.problems = tuple(problems)
 
 

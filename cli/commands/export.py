@@ -195,7 +195,9 @@ def _check_same_rosters(rosters: Sequence[Roster], others: Sequence[Roster]) -> 
     """Raise `Rewritten` if two valid chains of rosters differ in a version."""
     for roster, other in zip(rosters, others, strict=False):
         if roster.hash != other.hash:
-            problem = Sentence("two different rosters of one version are validly signed")
+            problem = Sentence(
+                "two different rosters with the same version number both have valid signatures"
+            )
             raise _disagreement(problem)
 
 

@@ -8,9 +8,17 @@ from __future__ import annotations
 import datetime
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ledger.errors import Conflict, MissingData, Refused, StoreError, VerificationError, WrongPassphrase
+from ledger.errors import (
+    Conflict,
+    LedgerError,
+    MissingData,
+    Refused,
+    StoreError,
+    VerificationError,
+    WrongPassphrase,
+)
 from ledger.rules import RULES
 from ledger.sentence import Sentence
 from pledger.base.failures import Unforeseen
@@ -35,6 +43,9 @@ from pledger.errors import (
 )
 from pledger.i18n import say, translated, translated_under
 from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
+
+if TYPE_CHECKING:  # too slow to load for every command
+    from pledger.workspace.families.shares import AnsweredQuery
 
 NOTHING_DIFFERS = Sentence("the record says this already: there is nothing to correct")
 
@@ -155,6 +166,14 @@ _BY_CODE: Mapping[str, Advice] = {
     "record.enrolment": _LOST_AT_THE_NODE,
     "record.notice": _LOST_AT_THE_NODE,
     "record.supersedes": _LOST_AT_THE_NODE,
+    "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the folder")),
+    "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
+    "outbox.prefix": Advice(terminal=Sentence("to see the entries, type pledger outbox list")),
+    "subject.similar": Advice(terminal=Sentence("if it is a separate subject, add --apart")),
+    "feed.last_day": Advice(terminal=Sentence("set the last day with --until DAY")),
+    "feed.headers": Advice(terminal=Sentence("save the import settings again with --save-reading FILE")),
+    "feed.values": Advice(terminal=Sentence("give each missing value with --set NAME=VALUE")),
+    "feed.not_json": Advice(terminal=Sentence("if the source is a table, add --reading FILE")),
 }
 """Other codes need no advice, because their message is enough."""
 
@@ -275,12 +294,25 @@ def advice_for_error(error: BaseException) -> Advice:
     """Return the advice for an error, untranslated; its texts are empty if there is none."""
     if isinstance(error, ProblemAnswer) and error.problem.code == LEFT:
         return advice_for_code(LEFT)
+    if isinstance(error, LedgerError) and error.advice_code:
+        return advice_for_code(error.advice_code)
     return next((advice for kind, advice in _BY_ERROR.items() if isinstance(error, kind)), Advice())
 
 
 def advice_on(reason: str) -> str:
     """Return the terminal's advice for a reason such as ``author.late: granted until …``, or else ""."""
     return translated(advice_for_code(reason.partition(":")[0]).terminal)
+
+
+def destroy_reminder(asked: AnsweredQuery) -> str:
+    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
+    return say(
+        "The family that gave you the number …{ending} ({agency}) stopped sharing its records on {day}: "
+        "destroy all your notes, then type pledger portfolio --shared {ending} --destroyed",
+        asked.ending,
+        asked.agency,
+        asked.ended,
+    )
 
 
 def problem_text(problem: CellProblem) -> str:

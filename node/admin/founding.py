@@ -102,7 +102,7 @@ def open_first_workspace(
     if (clerk.home / KEY_FILE).exists():
         workspace = open_workspace(clerk.home)
         if (workspace.settings.ledger_id, workspace.settings.unit) != (settings.ledger_id, settings.unit):
-            raise Usage("{home} has a staff key already; name another folder with --home", clerk.home)
+            raise Usage("{home} already contains a staff key: choose another folder", clerk.home)
         workspace.unlock(passphrase)
     else:
         workspace = make_workspace(clerk.home, settings, passphrase, os.urandom)

@@ -132,7 +132,7 @@ class OutsideWitnesses:
                     witness.line = await self._fetch_cosignature(name, witness, note, checkpoint)
             witness.cosigned, witness.old, witness.failure = checkpoint, checkpoint.size, None
         except TimeoutError:
-            witness.failure = MissingData("it took too long")
+            witness.failure = MissingData("the request timed out")
         except LedgerError as error:
             witness.failure = error
         witness.logged.note(witness.failure and MissingData("{name}: {problem}", name, witness.failure))

@@ -42,7 +42,9 @@ class Unforeseen(LedgerError):
 
     def __init__(self, error: BaseException) -> None:
         """Name the class of ``error``, and the line that raised it."""
-        super().__init__("The program has failed ({error}, {where})", type(error).__name__, _calls(error)[-1])
+        super().__init__(
+            "An internal error occurred ({error}, {where})", type(error).__name__, _calls(error)[-1]
+        )
 
 
 @contextmanager

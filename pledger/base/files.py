@@ -52,8 +52,8 @@ _ADVICE = {
     errno.EPERM: system.denied_advice(),
     errno.ENOENT: Sentence("there is no such file or folder: check the path"),
     errno.ENOTDIR: Sentence("a part of the path is not a folder: check the path"),
-    errno.EISDIR: Sentence("this is a folder, a file was expected: check the path"),
-    errno.ELOOP: Sentence("this is a link, but a file was expected: remove it"),
+    errno.EISDIR: Sentence("this is a folder, but a file was expected: check the path"),
+    errno.ELOOP: Sentence("this is a symbolic link, but a file was expected: remove the link"),
     errno.EIO: Sentence("the disk reports an error: check the disk before anything else"),
 }
 
@@ -105,7 +105,9 @@ def take_name(path: Path, *, mode: int = PRIVATE_MODE) -> None:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
             system.give_to_owner(file.fileno(), path.parent)
     except FileExistsError:
-        raise Conflict("{path} exists already and is not overwritten: choose another name", path) from None
+        raise Conflict(
+            "{path} already exists and will not be overwritten: choose another name", path
+        ) from None
 
 
 def replace_file(path: Path, data: bytes, *, mode: int = PRIVATE_MODE) -> None:
@@ -241,8 +243,8 @@ def check_no_links(paths: Iterable[Path], *, allows_roots_own: bool) -> None:
         with disk_errors(path):
             if path.is_symlink() and not (allows_roots_own and path.lstat().st_uid == 0):
                 raise StoreError(
-                    "{path} is a link, and root follows no links in a node's folder: find out who made "
-                    "it, and put the file or folder itself in its place",
+                    "{path} is a symbolic link, and commands run as root do not follow links in a node's "
+                    "folder: find out who created the link, and replace it with the real file or folder",
                     path,
                 )
 
@@ -256,7 +258,10 @@ def read_file(path: Path, *, bytes_max: int) -> bytes:
         data = file.read(bytes_max + 1)
     if len(data) > bytes_max:
         raise StoreError(
-            "{path}: larger than {count} bytes, so not the file expected; check the path", path, bytes_max
+            "{path}: the file is larger than {count} bytes, so it cannot be the expected file; check the "
+            "path",
+            path,
+            bytes_max,
         )
     return data
 
@@ -274,13 +279,13 @@ def parse_toml(data: bytes) -> dict[str, Any]:
         for number, line in enumerate(text.split("\n"), 1):
             if _LONG_KEY.search(line):
                 raise Malformed(
-                    "a key with more than {count} points in line {number}: shorten it",
+                    "a setting's name contains more than {count} dots in line {number}: shorten the name",
                     TOML_POINTS_MAX,
                     number,
                 )
         return tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits
-        raise Malformed("not TOML: {problem}", error) from None
+        raise Malformed("invalid TOML: {problem}", error) from None
 
 
 def format_toml(values: Mapping[str, Any], text: str = "") -> str:
@@ -311,7 +316,7 @@ def _write(path: Path, data: bytes, mode: int) -> None:
 def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
     """Yield a new file. When the block ends, sync the file and rename it to ``path``."""
     if path.exists() and not path.is_file():
-        raise StoreError("{path}: a folder, device or pipe, not a file: choose another name", path)
+        raise StoreError("{path} is a folder, device or pipe, not a file: choose another name", path)
     scratch = path.with_name(f".{token_hex(16)}.new")
     descriptor = os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)  # exclusive: follows no link
     try:

@@ -333,10 +333,10 @@ def denied_advice() -> Sentence:
     """Return advice for users when the system forbids an operation on a file."""
     if sys.platform == "win32":
         return Sentence(
-            "another program has it open, or this user may not do that: close it there (Excel, for example) "
-            "and try again"
+            "the file is open in another program, or you do not have permission: close it there (in Excel, "
+            "for example) and try again"
         )
-    return Sentence("this user may not do that: check owner and mode of the file and its folder")
+    return Sentence("check the owner and the permissions of the file and its folder")
 
 
 def forbid_core_dumps() -> None:

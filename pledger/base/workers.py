@@ -123,7 +123,7 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
         from distributed import Client  # takes half a second, and few auditors have Dask
     except ImportError:
         raise MissingData(
-            "--dask needs Dask: pip install distributed (or: pipx inject portfolio-ledger distributed)"
+            "Dask is not installed: pip install distributed (or: pipx inject portfolio-ledger distributed)"
         ) from None
     try:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
@@ -145,5 +145,5 @@ def _check_workers(client: Client, address: str) -> None:
     for worker, answer in versions.items():
         if answer != VERSION:
             raise MissingData(
-                "the worker {worker} has no pledger {version}: install it there", worker, VERSION
+                "the Dask worker {worker} does not have pledger {version}: install it there", worker, VERSION
             )

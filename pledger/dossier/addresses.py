@@ -76,7 +76,7 @@ class StoreSource:
         if size is None:
             return None
         if size > bytes_max:
-            raise Malformed("larger than the {most} bytes that it can have", bytes_max)
+            raise Malformed("the file exceeds its size limit of {most} bytes", bytes_max)
         try:
             data: bytes = self._system.cat_file(f"{self._root}/{path}", start=offset, end=None)
         except FileNotFoundError:  # a partial tile is deleted once the full tile is there

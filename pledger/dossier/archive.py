@@ -115,7 +115,11 @@ def _branch_members(
         return
     size = parse_checkpoint(parse_note(checkpoint).text).size
     if size > ENTRIES_MAX:
-        raise Malformed("{origin}: {size} entries are more than a ZIP holds: verify its URL", origin, size)
+        raise Malformed(
+            "{origin}: {size} entries are too many for a ZIP file: verify the ledger at its URL instead",
+            origin,
+            size,
+        )
     files[format_tree_path(path("checkpoint"))] = checkpoint
     yield from ((name, data) for name, data in sorted(files.items()) if data is not None)
     pieces = {} if branch else dict(_evidence_members(source, origin))
@@ -198,7 +202,7 @@ def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
     """Return the content of a file; raise `MissingData` if ``source`` does not have the file."""
     data = _read(source, path)
     if data is None:
-        raise MissingData("{path} is not there", format_tree_path(path))
+        raise MissingData("{path} is missing", format_tree_path(path))
     return data
 
 

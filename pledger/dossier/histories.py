@@ -42,7 +42,7 @@ class TileReader:
         path = replace(self.log, file=Tile(level=level, index=index, width=width))
         data = self._tiles.get(path) or read_file(self.source, path)
         if data is None or len(data) != width * HASH_BYTES:
-            raise MissingData("{path} is not there", format_tree_path(path))
+            raise MissingData("{path} is missing", format_tree_path(path))
         self._tiles[path] = data
         return split_tile(data, width)[first : first + count]
 
@@ -104,7 +104,9 @@ class PublishedBranch:
             progress(str(state.origin), state.size, self.checkpoint.size)
             yield state, judged
         if (state.size, state.tree.root()) != (self.checkpoint.size, self.checkpoint.root):
-            raise VerificationError("{origin} does not continue what was checked before", state.origin)
+            raise VerificationError(
+                "the log {origin} is inconsistent with the part that was checked earlier", state.origin
+            )
 
     def contradicts(self, other: PublishedBranch) -> bool:
         """Return whether neither branch continues the other."""
@@ -131,8 +133,8 @@ def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
 def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:
     """Return the error for two branches that contradict each other."""
     return VerificationError(
-        "{origin} has two histories: one of {size} entries with root {root}, and one of {other_size} with "
-        "root {other_root}",
+        "the log {origin} has forked: one history has {size} entries and root hash {root}, the other has "
+        "{other_size} entries and root hash {other_root}",
         one.checkpoint.origin,
         one.checkpoint.size,
         one.checkpoint.root.hex(),
@@ -144,7 +146,7 @@ def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationE
 def left_behind(branch: PublishedBranch) -> VerificationError:
     """Return the error for a branch that a tree lacks although it has a later era."""
     return VerificationError(
-        "{origin} had {size} entries with root {root}, and a later era goes on without some of them",
+        "the log {origin} had {size} entries with root hash {root}, but a later era has dropped some of them",
         branch.checkpoint.origin,
         branch.checkpoint.size,
         branch.checkpoint.root.hex(),

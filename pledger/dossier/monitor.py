@@ -96,7 +96,7 @@ class Monitor:
         make_folder(self._folder)
         with open_to_append(self._folder / LOCK_FILE) as lock, held(lock) as is_held:
             if not is_held:
-                raise Conflict("another pledger watch works in {folder}", self._folder)
+                raise Conflict("another monitor is already running in {folder}", self._folder)
             return self._run_round(hour, chance)
 
     def _run_round(self, hour: int, chance: Random) -> Round:
@@ -172,10 +172,13 @@ class Monitor:
             text = Sentence("{agency}: entries that no longer count: {number}", path.name, count)
             yield Observation("alarm", "removed", Sentence("{text}; see {path}", text, path))
         if any((path := self._copy.path / RIVALS).glob("*")):
-            text = Sentence("two different rosters of one version are validly signed")
+            text = Sentence("two different rosters with the same version number both have valid signatures")
             yield Observation("alarm", "rival", Sentence("{text}; see {path}", text, path))
         if 0 < found.rosters < len(rosters):
-            text = Sentence("no node that answered has roster version {version} any more", len(rosters))
+            text = Sentence(
+                "roster version {version} was seen earlier, but none of the nodes that answered has it now",
+                len(rosters),
+            )
             yield Observation("doubt", "behind", text)
 
     def _stalled_logs(
@@ -188,7 +191,8 @@ class Monitor:
             if found.answered and log.path not in found.confirmed:
                 is_own_word = not found.answered.isdisjoint(_addresses(agency, verified, roster))
                 text = Sentence(
-                    "{origin}: no node that answered has the {size} entries of the copy any more",
+                    "{origin}: the local copy has {size} entries, but none of the nodes that answered still "
+                    "has them all",
                     log.bookmark.origin,
                     log.bookmark.size,
                 )

@@ -19,5 +19,9 @@ def read_witnesses(path: Path) -> Policy:
     except Malformed as error:
         raise Malformed("{path}: {problem}", path, error) from None
     if policy.quorum == NO_QUORUM:
-        raise Malformed("{path}: its quorum is none: name a witness or a group there", path)
+        raise Malformed(
+            '{path}: the policy says "quorum none", so it requires no cosignature: name a witness or a '
+            "group as the quorum",
+            path,
+        )
     return policy

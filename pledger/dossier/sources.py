@@ -44,10 +44,10 @@ class DirectorySource:
             if not S_ISREG(file.stat().st_mode):  # since Python 3.14 `is_file` hides all errors
                 return None
             if not file.resolve().is_relative_to(self._path.resolve()):
-                raise Malformed("{path} is a link that leads outside the tree", path)
+                raise Malformed("{path} is a symbolic link that points outside the ledger's folder", path)
             with file.open("rb") as stream:
                 if os.fstat(stream.fileno()).st_size > bytes_max:
-                    raise Malformed("larger than the {most} bytes that it can have", bytes_max)
+                    raise Malformed("the file exceeds its size limit of {most} bytes", bytes_max)
                 stream.seek(offset)
                 return stream.read(bytes_max)
         except OSError as error:
@@ -96,7 +96,11 @@ class ZipSource:
         if member is None:
             return None
         if member.size > bytes_max:
-            raise Malformed("says {file_size} bytes, of {most} that it can have", member.size, bytes_max)
+            raise Malformed(
+                "the file's declared size is {file_size} bytes, but the limit is {most}",
+                member.size,
+                bytes_max,
+            )
         return read_member(self._stream, member)[offset:]
 
     def names(self) -> list[str] | None:
@@ -153,7 +157,7 @@ class LimitedSource:
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return a file of the source; raise `MissingData` once the bytes or the seconds are used up."""
         if self._bytes_left <= 0 or time.monotonic() >= self._deadline:
-            raise MissingData("it sends too much, or too slowly")
+            raise MissingData("the server sends too much data, or sends it too slowly")
         data = self._source.read(path, offset, bytes_max=bytes_max)
         self._bytes_left -= len(data or b"")
         return data

@@ -60,13 +60,13 @@ def read_directory(stream: BinaryIO) -> list[Member]:
     """
     count, start, end = _find_directory(stream)
     if count > MEMBERS_MAX:
-        raise Malformed("more than {most} members", MEMBERS_MAX)
+        raise Malformed("the ZIP archive contains more than {most} files", MEMBERS_MAX)
     stream.seek(start)
     members = [_read_entry(stream) for _ in range(count)]
     if stream.tell() != end or any(member.offset >= start for member in members):
         raise _damaged()
     if sum(member.packed for member in members) > start:
-        raise Malformed("members overlap")
+        raise Malformed("the files in the ZIP archive overlap")
     return members
 
 
@@ -77,9 +77,16 @@ def read_member(stream: BinaryIO, member: Member) -> bytes:
     the size that the directory states.
     """
     if member.method not in (_STORED, _DEFLATED) or member.flags & 1:
-        raise Malformed("only stored and deflated members without a passphrase are read")
+        raise Malformed(
+            "a file in the ZIP archive is encrypted, or uses a compression method other than store or deflate"
+        )
     if member.size > RATIO_MAX * max(member.packed, _SMALL) or member.packed > 2 * member.size + _SMALL:
-        raise Malformed("claims to pack {size} bytes to {packed}", member.size, member.packed)
+        raise Malformed(
+            "a file in the ZIP archive has an implausible compression ratio: {size} bytes packed into "
+            "{packed}",
+            member.size,
+            member.packed,
+        )
     name, extra = _read_record(stream, member.offset, b"PK\3\4", _HEADER)
     is_named = stream.read(name) == member.name
     stream.seek(extra, os.SEEK_CUR)
@@ -90,7 +97,7 @@ def read_member(stream: BinaryIO, member: Member) -> bytes:
             data = unpacker.decompress(data, member.size + 1)
         is_complete = unpacker.eof
     if not is_named or not is_complete or len(data) != member.size:
-        raise Malformed("damaged in the ZIP")
+        raise Malformed("a file in the ZIP archive is damaged")
     return data
 
 
@@ -124,7 +131,7 @@ def _read_entry(stream: BinaryIO) -> Member:
     while len(extra) >= _FIELD.size:
         kind, length = _FIELD.unpack_from(extra)
         if kind == _SECOND_NAME or (kind == _ZIP64 and wide):
-            raise Malformed("other tools would read different members")
+            raise Malformed("the ZIP archive is ambiguous: other programs would find different files in it")
         end = _FIELD.size + length
         wide = extra[_FIELD.size : end] if kind == _ZIP64 else wide
         extra = extra[end:]
@@ -149,4 +156,4 @@ def _read_record(stream: BinaryIO, place: int, signature: bytes, form: struct.St
 
 
 def _damaged() -> Malformed:
-    return Malformed("not a ZIP, or damaged")
+    return Malformed("not a ZIP archive, or a damaged one")

@@ -28,7 +28,8 @@ def parse_code(typed: str) -> str:
     chars = typed.upper().translate(_MISREAD)
     if len(chars) != CODE_CHARS or not set(chars) <= set(ALPHABET):
         raise Malformed(
-            "{code} is not a check code, which has five groups of four Latin letters and digits", repr(typed)
+            "{code} is not a valid check code: expected five groups of four Latin letters or digits",
+            repr(typed),
         )
     return _grouped(chars)
 

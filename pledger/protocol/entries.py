@@ -80,7 +80,7 @@ def parse_batch(body: bytes) -> list[bytes]:
     Raise `Malformed` if the body has another form.
     """
     value = codec.decode(body, bytes_max=SUBMISSION_BYTES_MAX)
-    rule = Sentence("a batch is [1, [submission...]] with 1 to {most} submissions", BATCH_MAX)
+    rule = Sentence("invalid batch: expected [1, [submission...]] with 1 to {most} submissions", BATCH_MAX)
     return typed(_Batch, value, rule).submissions
 
 
@@ -91,7 +91,9 @@ def format_answers(answers: Sequence[Response]) -> bytes:
 
 def parse_answers(body: bytes, count: int) -> list[Response]:
     """Return the answer to each of ``count`` submissions; raise `Malformed` if ``body`` has another form."""
-    rule = Sentence("the answer to a batch is [1, [[status, body]...]], one for each submission")
+    rule = Sentence(
+        "invalid answer to a batch: expected [1, [[status, body]...]] with one pair for each submission"
+    )
     answers = typed(_Answers, codec.decode(body, bytes_max=ANSWER_BYTES_MAX), rule).answers
     if len(answers) != count:
         raise Malformed(rule)

@@ -149,7 +149,7 @@ def decode_head_list(data: bytes) -> HeadList:
     # the row of an empty log may have only ten bytes, and counts as eleven values
     value = codec.decode(data, bytes_max=HEAD_LIST_BYTES_MAX, item_bytes=8, values_free=12 * ROWS_MAX)
     codec.check_version(value, FORMAT)
-    answer = typed(_Answer, value, Sentence("not a head list of format 1"))
+    answer = typed(_Answer, value, Sentence("the node's list of logs is not in format version 1"))
     head_list = HeadList(
         ledger_id=answer.ledger_id,
         now_s=answer.now_s,
@@ -160,9 +160,9 @@ def decode_head_list(data: bytes) -> HeadList:
     )
     logs = [row.log for row in head_list.rows]
     if any(after <= before for before, after in pairwise(logs)):
-        raise Malformed("the rows of a head list are sorted by agency and era, each once")
+        raise Malformed("the node's list of logs must be sorted by agency and era, without duplicates")
     if head_list.is_whole and digest_of(head_list.roster, head_list.rows) != answer.digest:
-        raise Malformed("the digest of a head list is not that of its rows")
+        raise Malformed("the node's list of logs does not match its checksum")
     return head_list
 
 
@@ -176,10 +176,12 @@ def merge(before: HeadList | None, answer: HeadList) -> HeadList:
         return answer
     rows = {row.log: row for row in (*(before.rows if before else ()), *answer.rows)}
     if len(rows) > ROWS_MAX:
-        raise VerificationError("the changes of a head list add up to more than {most} logs", ROWS_MAX)
+        raise VerificationError(
+            "after the update, the node's list of logs would have more than {most} logs", ROWS_MAX
+        )
     merged = tuple(rows[log] for log in sorted(rows))
     if digest_of(answer.roster, merged) != answer.digest:
-        raise VerificationError("the changes of a head list do not lead to its digest")
+        raise VerificationError("after the update, the node's list of logs does not match its checksum")
     return replace(answer, is_whole=True, rows=merged)
 
 
@@ -268,18 +270,23 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
     is_wait = wait.isascii() and wait.isdigit() and len(wait) <= 2 and int(wait) <= WAIT_MAX_S
     if fields or not is_wait or (since is not None and len(since) != 64):
         raise Malformed(
-            "a head list is asked for with since=<64 hex> and wait=<0 to {most}>, or neither", WAIT_MAX_S
+            "a request for the list of logs accepts only the optional parameters since=<64 hex> and wait=<0 "
+            "to {most}>",
+            WAIT_MAX_S,
         )
     try:
         return (None if since is None else bytes.fromhex(since)), int(wait)
     except ValueError:
-        raise Malformed("since is 64 hexadecimal digits") from None
+        raise Malformed('the parameter "since" must be 64 hexadecimal digits') from None
 
 
 def _parse_row(row: _WireRow) -> HeadRow:
     """Return a row of an answer; raise `Malformed` for an invalid name or root."""
     if len(row.root) != (HASH_BYTES if row.size else 0):
-        raise Malformed("a row is [agency, era, size, root, certified size, cosigned size, forks]")
+        raise Malformed(
+            "invalid row in the node's list of logs: expected [agency, era, size, root, certified size, "
+            "cosigned size, forks]"
+        )
     return HeadRow(
         agency=check_name(row.agency, "agency"),
         era=row.era,

@@ -26,8 +26,8 @@ from ledger.sentence import Sentence
 from ledger.verify.rosters import read_checked_rosters
 
 OTHER_HISTORY = Sentence(
-    "the roster that the invitation names is not among these versions: they are out of date, or a second "
-    "history of the ledger"
+    "these roster versions do not include the roster named in the invitation: either they are out of date, "
+    "or they belong to a conflicting history of the ledger"
 )
 
 _HASH_BYTES = 32
@@ -128,8 +128,8 @@ def parse_invitation(text: str) -> Invitation:
                     is_issuer=sort == b"\1",
                 )
     raise Malformed(
-        "this is not a whole invitation: copy it again, from http to its last letter. The agency prints it "
-        "with pledger invite"
+        "the invitation is incomplete or mistyped: copy it again, from http to its last letter, or ask the "
+        "agency to send it again"
     )
 
 

@@ -91,11 +91,13 @@ class JoinRequest:
         """Raise `VerificationError` unless the request is for this chain of rosters, and holds ``today``."""
         if self.ledger_id != rosters[0].hash or all(one.hash != self.roster_hash for one in rosters):
             raise VerificationError(
-                "the request was made with an invitation to another ledger, or to another history of it"
+                "the request to join was made with an invitation to another ledger, or to a conflicting "
+                "history of this ledger"
             )
         if not today <= self.last_day <= today + JOIN_DAYS + 1:  # the two clocks may be on different days
             raise VerificationError(
-                "the request has expired, or a clock is wrong: the applicant has to join again"
+                "the request to join has expired, or a computer's clock is wrong: the applicant has to make "
+                "a new request"
             )
 
 
@@ -128,7 +130,7 @@ def parse_join_request(raw: bytes) -> JoinRequest:
                         key=key,
                         applicant=_parse_applicant(applicant),
                     )
-    raise Malformed("this is no request to join")
+    raise Malformed("this is not a valid request to join")
 
 
 def post_join_request(request: JoinRequest) -> Procedure[None]:
@@ -149,7 +151,7 @@ def fetch_join_request(check_code: str) -> Procedure[JoinRequest | None]:
     request = parse_join_request(response.body)
     if request.check_code != check_code:
         raise VerificationError(
-            "the node shows a request that has another check code than {code}", check_code
+            "the node returned a request to join that does not match the check code {code}", check_code
         )
     return request
 
@@ -186,4 +188,4 @@ def _parse_applicant(value: codec.Value) -> Applicant:
             return NewMember(agency=check_name(agency, "agency"), title=title, url=url)
         case ["recovery"]:
             return RecoveryHolder()
-    raise Malformed("this is no request to join")
+    raise Malformed("this is not a valid request to join")

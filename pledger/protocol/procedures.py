@@ -77,7 +77,7 @@ def parse_names(raw: bytes, count_max: int) -> list[bytes]:
     match codec.decode(raw, bytes_max=count_max * (_NAME_BYTES + 2) + 16):
         case [1, [*names]] if all(isinstance(name, bytes) and len(name) == _NAME_BYTES for name in names):
             return names[:count_max]
-    raise Malformed("a list of names has 32 bytes for each")
+    raise Malformed("invalid list of ids: each id must be 32 bytes long")
 
 
 def submit(submission: bytes) -> Procedure[bytes]:
@@ -173,7 +173,9 @@ def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
     if response.status == 404:
         return None
     if response.status == NO_SUCH_RANGE:
-        raise VerificationError("{path} has fewer bytes than the {offset} that are here", path, offset)
+        raise VerificationError(
+            "{path} on the server is shorter than the {offset} bytes already downloaded", path, offset
+        )
     check_answer(response)
     if len(response.body) > bytes_max:
         raise Malformed("{path} is too large", path)

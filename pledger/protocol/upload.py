@@ -62,7 +62,7 @@ class AnnouncedBody:
     def check(self, body: bytes) -> None:
         """Raise `Malformed` if ``body`` does not have the announced hash."""
         if sha256(body).digest() != self.digest:
-            raise Malformed("the body is not the one that {header} announces", HEADER)
+            raise Malformed("the request body does not match the hash in the {header} header", HEADER)
 
 
 def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBody:
@@ -73,12 +73,12 @@ def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBo
     """
     match = _VALUE.fullmatch(value)
     if match is None:
-        raise Malformed("{header} is a key, a digest and a signature", HEADER)
+        raise Malformed("the {header} header must consist of a key, a hash and a signature", HEADER)
     key, digest = bytes.fromhex(match[1]), match[2]
     try:
         signature = base64.b64decode(match[3], validate=True)
     except binascii.Error:
-        raise Malformed("{header} ends with a signature in base64", HEADER) from None
+        raise Malformed("the {header} header must end with a signature in base64", HEADER) from None
     check_signature(key, _message(ledger_id, agency, digest), signature)
     return AnnouncedBody(key=key, digest=bytes.fromhex(digest))
 

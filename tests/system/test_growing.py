@@ -117,7 +117,7 @@ def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_p
     district.ask("import", REPOSITORY / "cli/samples/roster.csv", *notice, "--yes")
 
     false = replace(parse_invitation(first), roster_hash=bytes(32))
-    assert "a second history of the ledger" in sport.fail("join", false, *sport.own_options)
+    assert "a conflicting history of the ledger" in sport.fail("join", false, *sport.own_options)
     waiting, code = sport.apply(first)
     before = sport.user.files()
     waiting.send_signal(signal.SIGINT)

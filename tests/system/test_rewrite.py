@@ -138,7 +138,7 @@ def test_an_earlier_dossier_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
 
 def test_the_monitor_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
     said = say("watch", rewrite.kept / "watched", rewrite.district.invitation, code=1)
-    assert "test/district/1 has two histories" in said
+    assert "test/district/1 has forked" in said
 
 
 def test_the_witness_alone_catches_the_rewrite(rewrite: Rewrite) -> None:

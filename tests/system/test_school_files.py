@@ -49,7 +49,9 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         assert "Left out: Wilson James 10B." in office.text
         read(office, "students-on-roll.xlsx", ROLL)
         office.press("answer", NOTICE, shown_on="2026-09-01")
-        office.fill(next(label for label in office.page.labels if label.endswith("Another child?")))
+        office.fill(
+            next(label for label in office.page.labels if label.endswith("Is this a different child?"))
+        )
         assert "1 pupil is enrolled. Next, print the families' slips" in office.press("sign")
 
         office.get("subjects")
@@ -81,7 +83,7 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 6, 10)))
         assert "21 rows: 20 taken" in read(office, "leavers.csv", LEAVERS)
         text = office.press("Add it to the draft of the new school year")
-        assert "The list lacks these pupils, who leave in the draft: Okafor George" in text
+        assert "are marked as leaving in the draft, but are not in this list: Okafor George" in text
         assert "Pupils in the draft: 30. This can be signed from 20 Jul 2027 on." in text
 
         monkeypatch.setattr(Office, "today", property(lambda _: date(2027, 9, 2)))

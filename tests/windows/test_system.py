@@ -40,7 +40,7 @@ with open(sys.argv[-1]):
 """
     before = dossier.stat().st_ino
     export = ("pledger", "export", "--from", url, "-o", dossier.relative_to(windows.profile))
-    assert "another program has it open" in windows.run("python", "-c", script, *export, code=5)[1]
+    assert "is open in another program" in windows.run("python", "-c", script, *export, code=5)[1]
     assert [path.stat().st_ino for path in dossier.parent.iterdir()] == [before]
 
 

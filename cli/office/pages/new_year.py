@@ -298,7 +298,7 @@ def _propose_newcomers(
         faults = (f"{names.get(problem.cell, '')}: {problem_text(problem)}" for problem in plan.problems)
         return refuse(shown, *faults)
     notes = [
-        f"{child.pupil.name}: {child.text or say('enrolled already')}"
+        f"{child.pupil.name}: {child.text or say('already enrolled')}"
         for child in enrolment.children
         if child.text or not child.is_chosen
     ]

@@ -51,7 +51,7 @@ _KINDERGARTEN = {
     "pupil's row.": Sentence(
         "Does a child go to a different group, or leave? Open the group, and fill in only that child's row."
     ),
-    "each class needs its next class, or else has to leave: fill in the empty rows": Sentence(
+    "for each class, enter its next class or mark it as leaving: fill in the empty rows": Sentence(
         "each group needs its next group, or else has to leave: fill in the empty rows"
     ),
     "Your child's marks and awards: see for yourself": Sentence("Your child's records: see for yourself"),

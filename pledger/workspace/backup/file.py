@@ -83,7 +83,7 @@ class BackupReader:
 
     def damage_error(self) -> Malformed:
         """Return the error for a backup that was changed or cut short."""
-        return Malformed("the backup {path} is damaged or incomplete: take another backup", self.path)
+        return Malformed("the backup {path} is damaged or incomplete: use another backup", self.path)
 
     def _read_piece(self) -> bytes:
         length = int.from_bytes(self._stream.read(_LENGTH_BYTES))

@@ -78,7 +78,9 @@ class _Round:
             if entry_id not in self.entries:
                 self.entries[entry_id] = _fetch_entry(session, entry_id, record)
             if record.pseudonym != pseudonym or not self._is_proven(record, self.entries[entry_id]):
-                raise VerificationError("the node sent a record that nobody at your school has signed")
+                raise VerificationError(
+                    "the node sent a record that was not signed by anybody at your school"
+                )
             found[record.hash] = entry_id, record
         for entry_id, record in found.values():
             self.records.setdefault(entry_id, []).append(record)

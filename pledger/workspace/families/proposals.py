@@ -43,15 +43,17 @@ _ALIKE = 0.7
 
 _UNREADABLE = Sentence("This proposal cannot be opened, or its photo is not a usable picture. Decline it.")
 _UNKNOWN_PUPIL = Sentence(
-    "This computer does not know the pupil. Get the class register from your colleague, or decline it."
+    "The pupil is not in the class register on this computer. Get the class register from your colleague, "
+    "or decline the proposal."
 )
 _OTHER_FAMILY = Sentence(
-    "This proposal was written with another slip than the server says, so it cannot be signed. Decline it. "
-    "If this happens again, tell your agency."
+    "The slip named in this proposal does not match the sender reported by the server, so the proposal "
+    "cannot be signed. Decline it. If this happens again, tell your agency."
 )
 _OTHER_PUPIL = Sentence("The same photo is already recorded for another pupil, so it cannot be signed again.")
 _GONE = Sentence(
-    "this proposal no longer waits: the family has taken it back, or it was answered. Nothing was done"
+    "this proposal is no longer pending: the family has withdrawn it, or it has already been answered. "
+    "Nothing was changed"
 )
 
 
@@ -196,7 +198,7 @@ def _check_can_sign(session: Session, received: ReceivedProposal) -> Pupil:
     if now.fault or now.pupil is None:
         raise Usage(now.fault)
     if now.signed is not None:
-        raise Usage("this proposal was signed before, so nothing was signed now: open the inbox again")
+        raise Usage("this proposal has already been signed, so it was not signed again: reopen the inbox")
     return now.pupil
 
 
@@ -213,8 +215,8 @@ def sign_proposal(
         raise Usage(_GONE)
     if present != received.sent:
         raise Usage(
-            "the server now shows another pupil or photo for this proposal than before, so nothing was "
-            "signed. Tell your agency"
+            "the pupil or photo of this proposal has changed on the server since you opened it, so nothing "
+            "was signed. Tell your agency"
         )
     _check_can_sign(session, received)
     session.offer_scans([received.photo])
@@ -234,7 +236,7 @@ def tell_recorded(session: Session, received: ReceivedProposal) -> None:
     catch_up(session, "send")
     signed = _open(session, received.sent).signed
     if signed is None or signed.state == "waiting":
-        raise Usage("the server does not have this record yet, so the family was not told")
+        raise Usage("the server has not received this record yet, so the family was not notified")
     if not _answer(session, received, record=signed.record.hash):
         raise Usage(_GONE)
 

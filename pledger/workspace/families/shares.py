@@ -94,7 +94,7 @@ class SharedRecord:
     def author(self) -> str:
         """The name and town of the organisation that made the record, in words."""
         if self.by is None or not self.by.title:
-            return say("not named by the agency")
+            return say("not specified by the agency")
         return ", ".join(filter(None, [self.by.title, self.by.town]))
 
 
@@ -112,7 +112,9 @@ class SharedRecords:
     def role_note(self) -> str:
         """The sentence that names the kinds in `not_for_role`; "" if there are none."""
         kinds = "; ".join(spoken("title", kind) for kind in self.not_for_role)
-        return kinds and say("The family also shares records that your role may not read: {kinds}.", kinds)
+        return kinds and say(
+            "The family also shares records that your role is not allowed to read: {kinds}.", kinds
+        )
 
 
 QUERIES = SealedValue("queries", list[AnsweredQuery])
@@ -130,8 +132,8 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         if problem.problem.code != "node.unreadable":
             raise
         raise Usage(
-            "{agency} shows nothing for this number: it was given to another agency, or the share has ended. "
-            "Ask the family",
+            "{agency} has no shared records for this number: the number was issued for another agency, or "
+            "the sharing has ended. Ask the family",
             agency,
         ) from None
     asked = AnsweredQuery(
@@ -202,7 +204,9 @@ def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
             asked for asked in matches if asked.share == share_of(digits, ledger_id, asked.agency).hex()
         ]
     if not matches:
-        raise Usage("nothing was shown here by a number that ends in {ending}", ending)
+        raise Usage(
+            "no shared records were viewed on this computer with a number that ends in {ending}", ending
+        )
     report_destroyed(session, matches)
     return matches[0]
 
@@ -212,22 +216,10 @@ def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None
     for ended in queries:
         if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(
-                "the family still shares these records: type this command after the family has ended the "
-                "share"
+                "the family is still sharing these records: you can report your notes as destroyed only "
+                "after the sharing has ended"
             )
     QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in queries])
-
-
-def only_other_agency(session: Session) -> str:
-    """Return the other agency of the ledger; raise `Usage` with all names if there are several."""
-    cards = session.follow().cards
-    others = sorted(set(cards.newest) - {session.workspace.settings.agency}) if cards else []
-    if len(others) != 1:
-        raise Usage(
-            "say which agency has the child's records, as the family told you: --at and one of {agencies}",
-            ", ".join(others) or "-",
-        )
-    return others[0]
 
 
 def _end_day_in(answer: dict[str, Any]) -> str:
@@ -249,18 +241,7 @@ def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[s
     the answer."""
     scopes = session.ask(ask_scopes)
     if not scopes:
-        raise Usage("your agency's node has no grant of yours: ask your registrar")
+        raise Usage("your key has no rights at your agency: ask your registrar")
     own_agency = session.workspace.settings.agency
     question = Query(word=word, agency=own_agency, share=share, scopes=scopes)
     return session.ask_other(agency, lambda asker: ask_query(question, asker))
-
-
-def destroy_reminder(asked: AnsweredQuery) -> str:
-    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
-    return say(
-        "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
-        "then type pledger portfolio --shared {ending} --destroyed",
-        asked.ending,
-        asked.agency,
-        asked.ended,
-    )

@@ -202,13 +202,17 @@ def address_for_families(session: Session) -> str:
     cards, target = session.follow().cards, session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None
     if card is None or card.number < target.card:
-        raise Usage("no slip is printed: the node does not show the newest card that its agency has signed")
+        raise Usage(
+            "slips cannot be printed: the node did not provide its agency's newest card, which has the "
+            "address for families"
+        )
     for url in sorted(card.urls, key=is_on_loopback):
         if urlsplit(url).scheme == "https" or is_on_loopback(url):
             return url.rstrip("/")
     signed = ", ".join(card.urls) or "-"
     raise Usage(
-        "no slip is printed: families need an address with https://, and the agency has signed {urls}", signed
+        "slips cannot be printed: families need an https:// address, but the agency's card lists only {urls}",
+        signed,
     )
 
 

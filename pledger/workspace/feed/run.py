@@ -93,7 +93,9 @@ def run_feed(
     """
     catch_up_or_raise(session, "receipts")
     if not any(one.key == session.signer.public_key and one.role == FEED for one in session.colleagues()):
-        raise Usage("this key has no rights as a feed: the registrar types pledger admit CODE --role feed")
+        raise Usage(
+            'this key has no rights for automatic imports: ask the registrar to grant it the role "feed"'
+        )
     now_ms = int(session.now().timestamp() * 1000)
     before = OWN_LISTS.read(session.store).get(source.name, FeedList())
     try:

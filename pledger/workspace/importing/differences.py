@@ -29,8 +29,6 @@ from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.history import History
 from pledger.workspace.sync.session import Session
 
-_IF_NEW = Sentence("If it is a new record, empty its cell «Checksum»")
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Difference:
@@ -57,14 +55,14 @@ class Difference:
 
     @property
     def text(self) -> str:
-        """The old and the new values: "Recorded 8, file 3"."""
+        """The old and the new values: "Recorded as 8; the file has 3"."""
         old, new = (
             " · ".join(value_text(name, fields.get(name, "–"), fields) for name in self.changes)
             for fields in (self.old, self.draft.fields)
         )
         if not self.old:
-            return say("A colleague has recorded something else, file {new}", new)
-        return say("Recorded {old}, file {new}", old, new)
+            return say("A colleague has recorded a different value; the file has {new}", new)
+        return say("Recorded as {old}; the file has {new}", old, new)
 
 
 def hold_edited_rows(
@@ -85,7 +83,10 @@ def hold_edited_rows(
         if old and _is_same_fact(session, old, draft):
             others.append(draft)
         elif old is None or claims[origin] > 1:
-            text = Sentence("it is not clear which record this changed row replaces. {advice}", _IF_NEW)
+            text = Sentence(
+                "it is not clear which record this changed row replaces. If it is a new record, clear its "
+                "«Checksum» cell"
+            )
             problems.append(draft.problem("row.origin", text))
         else:
             problems.append(_edited_problem(session, history, old, draft))
@@ -111,13 +112,16 @@ def _edited_problem(session: Session, history: History, old: Record, draft: Draf
     records = (held.record for held in history.of_pupil(draft.pseudonym))
     if any(history.is_live(record) and _is_same_fact(session, record, draft) for record in records):
         text = Sentence(
-            "changed into something that has a record already. To compare the row with that record, empty "
-            "its cell «Checksum»"
+            "this row was edited, and now describes the same thing as another existing record. To compare "
+            "the row with that record, clear its «Checksum» cell"
         )
         return draft.problem("row.origin", text)
     values = dict.fromkeys(session.record_schema.kinds[draft.kind].identity, "") | dict(draft.fields)
     changes = [(name, str(value)) for name, value in values.items() if value != old.fields.get(name, "")]
-    text = Sentence("changed since the download, so it can correct its record. {advice}", _IF_NEW)
+    text = Sentence(
+        "this row was edited after the download, and can be used to correct the original record. If it is a "
+        "new record, clear its «Checksum» cell"
+    )
     return replace(
         draft.problem("row.edited", text), existing=ExistingRecord(hash=old.hash), correction=tuple(changes)
     )

@@ -143,8 +143,8 @@ def _rows_of(view: WorkspaceView, sheet: _ReadSheet) -> Iterator[Row]:
     translated_marks = ("pass", "fail") if heading.scale == PASS_FAIL else ()
     marks = in_all_languages({mark: texts()["word"]["value"][mark] for mark in translated_marks})
     unknown = Sentence(
-        "no pupil of {name} is written exactly so. Copy the name from a new marksheet, or enter the mark "
-        "yourself",
+        "no pupil in class {name} has exactly this name. Copy the name from a new marksheet, or enter the "
+        "mark yourself",
         heading.class_name,
     )
     for row in sheet.content.marked:
@@ -181,9 +181,12 @@ def _remarks(view: WorkspaceView, sheet: Marksheet, marked: Sequence[Pupil]) -> 
     expected = view.gradebook(heading.year).expected_in(class_of(heading), heading.term)
     names = [in_line(view.name_of(pupil)) for pupil in expected]
     if without := [name for name in names if name not in with_mark]:
-        yield Sentence("Without a mark ({number}): {names}", len(without), some_of(without))
+        yield Sentence("Pupils without a mark ({number}): {names}", len(without), some_of(without))
     if left := [pupil.name for pupil in marked if pupil.left]:
-        yield Sentence("Has left the school, and still gets the mark: {names}", ", ".join(left))
+        yield Sentence(
+            "The mark will also be recorded for these pupils, who have left the school: {names}",
+            ", ".join(left),
+        )
     strangers = [row.name for row in sheet.rows if not row.mark and row.name not in names]
     if others := [*strangers, *sheet.other_texts]:
         yield Sentence("Other text in the file, which is not recorded: {texts}", some_of(others))

@@ -83,7 +83,8 @@ def second_number_fault(known: Mapping[str, Pupil], pupil: Pupil, number: str) -
     owner = known.get(number, pupil)
     if owner.local_id != pupil.local_id:
         return Sentence(
-            "{local_id} is {name} in the class register: another child needs another number",
+            "in the class register, number {local_id} belongs to {name}: a different child needs a "
+            "different number",
             number,
             owner.name,
         )
@@ -191,10 +192,10 @@ def class_fault(name: str, level: str) -> str:
     """Return why no pupil can be put into a class with this name and year of study, or ""."""
     if len(name) > CLASS_CHARS_MAX or not any(map(str.isalnum, name)):
         return Sentence(
-            "the name of a class has 1 to {most} characters, with a letter or a digit", CLASS_CHARS_MAX
+            "a class name must have 1 to {most} characters, including a letter or a digit", CLASS_CHARS_MAX
         )
     if not level.isdecimal():
-        return Sentence("«{name}» needs its year of study: a number, 0 for pre-school", name)
+        return Sentence("specify the year of study of class «{name}»: a number, or 0 for pre-school", name)
     return cell_fault(name)
 
 
@@ -273,7 +274,7 @@ class Pupil:
         if self.second_number:
             _check_text("second_number", self.second_number)
         if len(self.pseudonym) != PSEUDONYM_BYTES:
-            raise Malformed("a pseudonym has {count} bytes", PSEUDONYM_BYTES)
+            raise Malformed("a pseudonym must be {count} bytes long", PSEUDONYM_BYTES)
 
     @property
     def numbers(self) -> tuple[str, ...]:

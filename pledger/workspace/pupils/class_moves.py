@@ -68,8 +68,8 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
     ]
     if changed:
         text = say(
-            "somebody else has changed the enrolment since: {names}. Take over that colleague's lists "
-            "(Settings, Colleagues), then move the pupils up again",
+            "a colleague has changed the enrolment of these pupils in the meantime: {names}. Get that "
+            "colleague's lists (Settings, Colleagues), then move the pupils up again",
             some_of(changed),
         )
         raise ListRefused([CellProblem(file=say("Move up"), text=text)])

@@ -248,7 +248,8 @@ class _ChildFinder:
             known = self._find_in_class(name, row.cells["class"], has_number=bool(number))
         if known is not None and not is_named(known.name, name):
             text = say(
-                "{local_id} is {name} in the class register: another child needs another number",
+                "in the class register, number {local_id} belongs to {name}: a different child needs a "
+                "different number",
                 number,
                 known.name,
             )
@@ -293,14 +294,18 @@ class _ChildFinder:
         fault = second_number_fault(self._by_number, pupil, number)
         if pupil.second_number and not fault:
             fault = say(
-                "has the second number {number}: change it on the pupil's page first", pupil.second_number
+                "this pupil already has the second number {number}: change it on the pupil's page first",
+                pupil.second_number,
             )
         if fault:
             return ListedChild(row=child.row, state="wrong", pupil=pupil, text=fault)
         has_namesake = any(other.class_name in ("", pupil.class_name) for other in self._namesakes.of(pupil))
         if child.state == "here" and pupil.local_id in self._found_by_name and has_namesake:
             return replace(
-                child, text=say("has a namesake in the class: type the second number on the pupil's page")
+                child,
+                text=say(
+                    "another pupil in the class has the same name: type the second number on the pupil's page"
+                ),
             )
         self._by_number[number] = pupil
         return replace(child, pupil=pupil.with_second_number(number), is_numbered=child.state == "here")
@@ -313,7 +318,8 @@ class _ChildFinder:
         text = ""
         if known.class_name and loose(row.cells["class"]) != loose(known.class_name):
             text = say(
-                "is in {class_name} in the class register, and stays there: move the class up in the office",
+                "this pupil is in {class_name} in the class register, and the import will not change that: "
+                "move the class up in the office",
                 known.class_name,
             )
         return ListedChild(row=row, state="here", pupil=known, text=text, is_chosen=self._again)
@@ -331,9 +337,9 @@ class _ChildFinder:
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
         last_day = known.left_on
         if "" < row.cells.get("date", "") < last_day:
-            fault = Sentence("the pupil left on {day}: give the day of the return", last_day)
+            fault = Sentence("the pupil left on {day}: enter the date on which the pupil came back", last_day)
             row, is_said = row._replace(faults={**row.faults, "date": fault}), False
-        text = say("has left ({left}). Comes back: new portfolio", known.left)
+        text = say("this pupil has left ({left}), and will get a new portfolio if enrolled again", known.left)
         return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
 
     def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
@@ -342,9 +348,11 @@ class _ChildFinder:
         local_id = local_id or self._next_id(row.cells["class"])
         nobody = Pupil(local_id=local_id, pseudonym=bytes(PSEUDONYM_BYTES), name="?")
         if local_id in self._seen:
-            fault = say("is in this list twice: keep one row for each pupil")
+            fault = say("this pupil is in the list twice: keep one row for each pupil")
         elif re.search(r"\d", name) and not re.search(r"\d", local_id):
-            fault = say("a number, not a name: are the columns of names and local ids swapped?")
+            fault = say(
+                "this looks like a number, not a name: are the columns of names and local ids swapped?"
+            )
         if fault:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
         try:
@@ -370,7 +378,8 @@ class _ChildFinder:
             else namesake.class_name or say("in this list")
         )
         text = say(
-            "{name} is there already, as {other} ({where}). Another child?",
+            "there is already a pupil called {name}, with the number {other} ({where}). Is this a different "
+            "child?",
             namesake.name,
             namesake.local_id,
             where,
@@ -426,10 +435,10 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
     both.
     """
     if pupil == other:
-        raise Usage("{local_id} is named twice: give the two local ids of the child", pupil.local_id)
+        raise Usage("{local_id} was given twice: give the child's two different local ids", pupil.local_id)
     if pupil.alias_of:
         raise Usage(
-            "{local_id} is already a second local id of {other}: give that id first",
+            "{local_id} is already marked as a duplicate of {other}: give {other} as the first local id",
             pupil.local_id,
             pupil.alias_of,
         )

@@ -50,7 +50,9 @@ class Step(NamedTuple):
         if self.exit_type:
             return ""
         if not self.class_name:
-            return Sentence("each class needs its next class, or else has to leave: fill in the empty rows")
+            return Sentence(
+                "for each class, enter its next class or mark it as leaving: fill in the empty rows"
+            )
         return class_fault(self.class_name, self.level)
 
 
@@ -120,7 +122,9 @@ class YearDraft:
         if since < day or (since == day and self.steps[pupil.pseudonym].exit_type):
             return ""
         return Sentence(
-            "joined the present class on {day}: give a later day in the pupil's row of the draft", since
+            "this pupil joined the current class on {day}: enter a later date in the pupil's row of the "
+            "draft",
+            since,
         )
 
     def is_repeating(self, pupil: Pupil) -> bool:

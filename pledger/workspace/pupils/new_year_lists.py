@@ -43,7 +43,9 @@ def with_leavers(draft: YearDraft, register: Register, rows: Sequence[Row]) -> L
             problems.append(row.problem("date", fault))
         elif listed.setdefault(pupil.pseudonym, step) != step:
             problems.append(
-                row.problem(LOCAL_ID, Sentence("is in this list twice: keep one row for each pupil"))
+                row.problem(
+                    LOCAL_ID, Sentence("this pupil is in the list twice: keep one row for each pupil")
+                )
             )
     if problems:
         raise ListRefused(problems)
@@ -58,7 +60,10 @@ def with_leavers(draft: YearDraft, register: Register, rows: Sequence[Row]) -> L
     remarks = [Sentence("These pupils have left already: {names}", some_of(gone))] if gone else []
     if lacking:
         remarks.append(
-            Sentence("The list lacks these pupils, who leave in the draft: {names}", some_of(lacking))
+            Sentence(
+                "These pupils are marked as leaving in the draft, but are not in this list: {names}",
+                some_of(lacking),
+            )
         )
     return ListedDraft(draft=replace(draft, steps={**draft.steps, **listed}), remarks=remarks)
 
@@ -111,7 +116,10 @@ def _remarks(before: YearDraft, after: YearDraft, early: int) -> list[str]:
     remarks = list[str]()
     if dropped:
         remarks.append(
-            Sentence("No longer expected, because this list lacks them: {names}", some_of(dropped))
+            Sentence(
+                "These new pupils were removed from the draft, because they are not in this list: {names}",
+                some_of(dropped),
+            )
         )
     if early:
         remarks.append(
@@ -232,10 +240,11 @@ class _RowMatcher:
         if day and not _is_early(self._draft, day) and (fault := self._draft.day_fault(day, is_last=False)):
             return fault
         if local_id and self._numbers[local_id] > 1:
-            return Sentence("is in this list twice: keep one row for each pupil")
+            return Sentence("this pupil is in the list twice: keep one row for each pupil")
         if local_id in self._by_number and name and not is_named(pupils[0].name, name):
             return Sentence(
-                "{local_id} is {name} in the class register: another child needs another number",
+                "in the class register, number {local_id} belongs to {name}: a different child needs a "
+                "different number",
                 local_id,
                 pupils[0].name,
             )
@@ -246,5 +255,7 @@ class _RowMatcher:
         is_open = any(pupil.pseudonym not in self._levels for pupil in pupils)
         are_all_listed = len(pupils) == 1 or len(self._planned(row)) == self._alike[self._look_of(row)]
         if pupils and not (is_open and are_all_listed):
-            return Sentence("{name} may be more than one child: add a column with the pupil numbers", name)
+            return Sentence(
+                "the name {name} may refer to more than one child: add a column with the pupil numbers", name
+            )
         return ""

@@ -142,5 +142,5 @@ def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[Ce
 
 def _as_changed(given: str, text: str) -> str:
     if given != text == unicodedata.normalize("NFC", given):  # the two look alike
-        return Sentence("has accents as separate characters: give it in the Unicode form NFC")
-    return Sentence("can be recorded only as {text}: give that value", repr(text))
+        return Sentence("the text has accents as separate characters: convert it to Unicode form NFC")
+    return Sentence("this value can be recorded only as {text}: use that spelling", repr(text))

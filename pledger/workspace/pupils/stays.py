@@ -39,7 +39,9 @@ def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
 def _store(session: Session, earlier: Pupil, returned_as: bytes) -> None:
     settled = session.settled.with_pupil(earlier.pseudonym)
     if settled is None or not settled.left:
-        raise Usage("the leaving of {name} has not reached the server yet: send it first", earlier.name)
+        raise Usage(
+            "the record that {name} has left has not reached the server yet: send it first", earlier.name
+        )
     session.save_pupils(
         [replace(settled, returned_as=returned_as, return_version=settled.return_version + 1)]
     )

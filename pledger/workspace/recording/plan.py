@@ -220,7 +220,7 @@ def make_judged_plan(
         session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
     )
     if drafts and plan.verdicts is None:
-        raise Unreachable("the node has not said what is recorded already, so nothing was signed")
+        raise Unreachable("the node could not be asked which records already exist, so nothing was signed")
     return plan
 
 
@@ -239,7 +239,10 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
         if waiting_record is None:
             new_drafts.append(draft)
         elif waiting_record.fields != draft.fields:
-            text = Sentence("is in the outbox with other content: correct it instead")
+            text = Sentence(
+                "this record is already waiting in the outbox with different values: correct that record "
+                "instead"
+            )
             clashes.append(
                 replace(
                     draft.problem("fact.waiting", text),
@@ -260,7 +263,7 @@ def _withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[tuple[Dra
     history = session.history()
     records = history.of_pupils({facts[fact].pseudonym for fact in withdrawn})
     live = {tags.fact_of(held.record) for held in records if history.is_live(held.record)}
-    reason = Sentence("signed here")
+    reason = Sentence("on this computer")
     return [(facts[fact], withdrawn_problem(facts[fact], reason)) for fact in sorted(withdrawn - live)]
 
 

@@ -44,12 +44,16 @@ def plan_marksheets(
     if scale not in scales or term not in book.terms or not classes:
         raise Usage("choose a term, a scale and at least one class")
     if empty := [school_class.name for school_class in classes if not book.expected_in(school_class, term)]:
-        raise Usage("no pupil gets marks for this term in {classes}: leave that out", ", ".join(empty))
+        raise Usage(
+            "there are no pupils to mark for this term in {classes}: leave these classes out",
+            ", ".join(empty),
+        )
     named = [*dict.fromkeys(view.lists.subject(subject) or subject for subject in subjects)]
     chosen = {school_class: named or book.subjects_of(school_class) for school_class in classes}
     if unknown := [school_class.name for school_class in classes if not chosen[school_class]]:
         raise Usage(
-            "choose the subjects: there are no marks of this year yet in {classes}", ", ".join(unknown)
+            "choose the subjects, because no marks have been recorded this year in {classes}",
+            ", ".join(unknown),
         )
     return [
         Heading(school=school, class_name=name, subject=subject, year=book.year, term=term, scale=scale)
@@ -125,7 +129,7 @@ def _allowed_marks(view: WorkspaceView, scale: str) -> Sequence[str] | range:
     if listed := marks_of(kind, scale, view.lists):
         return listed
     if scale == OWN_SCALE:
-        raise Usage("the school has no own marks yet: add them in the settings (pledger subjects)")
+        raise Usage("the school has not defined its own marks yet: add them in the settings")
     return marks_in_pattern(rule_of_marks(kind, scale)["pattern"])
 
 

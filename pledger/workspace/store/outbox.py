@@ -35,10 +35,9 @@ from ledger.errors import Conflict, Malformed
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record, parse_record
 from ledger.schema.record_types import RecordSchema
-from ledger.sentence import Sentence, pack, unpack
+from ledger.sentence import pack, unpack
 from ledger.tlog.proof import parse_proof
-from pledger.errors import DamagedWorkspace, Usage
-from pledger.i18n import say
+from pledger.errors import DamagedWorkspace, Usage, with_advice
 from pledger.protocol.submission import Submission
 from pledger.workspace.model.pupil import Change, Pupil
 from pledger.workspace.store.database import (
@@ -568,16 +567,13 @@ def _check_prefix(prefix: str) -> None:
 
 def _prefix_error(prefix: str, count: int) -> Usage:
     """Return the error for digits that fit no record or entry, or more than one."""
-    return Usage(
-        say(
-            Sentence(
-                "more than one record or entry in the outbox starts with {prefix}: see pledger outbox list"
-            )
-            if count
-            else Sentence("no record or entry in the outbox starts with {prefix}: see pledger outbox list"),
-            prefix=prefix,
+    if count:
+        error = Usage(
+            "more than one record or entry in the outbox starts with {prefix}: type more digits", prefix
         )
-    )
+    else:
+        error = Usage("no record or entry in the outbox starts with {prefix}", prefix)
+    return with_advice(error, "outbox.prefix")
 
 
 def accepted(

@@ -73,8 +73,8 @@ class SchoolLists:
             yield Finding(code="subject.spelling", field="subject_title", text=subject, message=message)
         if fields.get("scale") == OWN_SCALE and fields["value"] not in self.marks:
             message = Sentence(
-                "not one of the school's own marks ({marks}): correct it, or add it in the settings, under "
-                "Subjects and own marks (pledger subjects)",
+                "this is not one of the school's own marks ({marks}): correct it, or add it in the "
+                "settings, under Subjects and own marks",
                 ", ".join(self.marks) or "–",
             )
             yield Finding(code="mark.unlisted", field="value", text=fields["value"], message=message)

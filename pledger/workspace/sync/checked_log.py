@@ -63,8 +63,9 @@ def checked_state(
         state = log.state
         if before and _is_given_up(source, before, state):
             text = Sentence(
-                "{origin} no longer has all of the {size} entries that were checked here before. Unless the "
-                "node was restored, it may be hiding a revocation",
+                "the log {origin} no longer contains all of the {size} entries that this computer checked "
+                "earlier. Unless the node was restored from a backup, it may be hiding the revocation of a "
+                "key",
                 before.origin,
                 before.size,
             )
@@ -75,7 +76,13 @@ def checked_state(
     try:
         replace_file(path, sha256(context + data).digest() + data)
     except StoreError as error:
-        warn(Sentence("the next command will check these entries again: {problem}", error))
+        warn(
+            Sentence(
+                "the result of checking the log could not be saved, so these entries will be checked again "
+                "next time: {problem}",
+                error,
+            )
+        )
     return state
 
 

@@ -71,6 +71,8 @@ def set_desk(session: Session, *, is_open: bool) -> DeskReport | None:
     except ProblemAnswer as refusal:
         if refusal.problem.code != "node.unreadable":
             raise
-        raise Usage("only a clerk who may make slips and record achievements can do this") from None
+        raise Usage(
+            "only a clerk with the rights to issue slips and record achievements can do this"
+        ) from None
     DESK.write(session.store, Desk())  # so that `fetch_desk` does not take this for the effect of a restore
     return fetch_desk(session)

@@ -228,7 +228,10 @@ class Erasures:
         wanted = list(dict.fromkeys(cases if names is None else names))
         for name in wanted:
             if name not in cases:
-                raise Usage("there is no case {name}, or it has changed: look at the list again", repr(name))
+                raise Usage(
+                    "the erasure case {name} does not exist, or has changed: look at the list again",
+                    repr(name),
+                )
         return [cases[name] for name in wanted]
 
     def keep(self, cases: Iterable[Case]) -> int:

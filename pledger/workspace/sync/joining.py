@@ -27,7 +27,7 @@ from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
-from pledger.errors import Usage
+from pledger.errors import Usage, with_advice
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
 from pledger.protocol.join_request import (
@@ -76,10 +76,13 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
         rosters = invitation.read_rosters(files)
         agency, cards = ask_agency(client), client.run(read_cards(rosters, invitation.ledger_id))
     if agency not in cards.newest:
-        raise MissingData(
-            "the node shows no card of {agency} by its present root key: that agency can find out why with "
-            "`pledger node doctor`",
-            agency,
+        raise with_advice(
+            MissingData(
+                "the node has no card for {agency} that is signed with the agency's current root key: ask "
+                "that agency's operator to check its node",
+                agency,
+            ),
+            "node.not_ready",
         )
     target = target_of(cards, agency, invitation.ledger_id, invitation.url)
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
@@ -162,8 +165,8 @@ def _check_agency(target: Target, roster: Roster) -> None:
     owners = [name for name, url in roster.urls.items() if url.rstrip("/") == target.url.rstrip("/")]
     if owners and target.agency not in owners:
         raise VerificationError(
-            "the roster has {url} as the address of {owner}, but {agency} answers there: tell the agency "
-            "that has invited you",
+            "the roster lists {url} as the address of {owner}, but the node there belongs to {agency}: tell "
+            "the agency that invited you",
             target.url,
             owners[0],
             target.agency,
@@ -179,13 +182,21 @@ def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
     if is_invitation(typed):
         invitation = parse_invitation(typed)
         if invitation.ledger_id != workspace.ledger_id:
-            raise Usage(
-                "{home} belongs to another ledger than this invitation: name another folder with --home",
-                workspace.home,
+            raise with_advice(
+                Usage(
+                    "the workspace {home} and this invitation belong to different ledgers: choose another "
+                    "folder",
+                    workspace.home,
+                ),
+                "workspace.other_folder",
             )
         return invitation
     if not workspace.database_path.exists():
-        raise Usage("{home} has no roster: give the whole invitation from the agency", workspace.home)
+        raise Usage(
+            "the workspace {home} has no roster, so an address is not enough: enter the full invitation "
+            "from the agency",
+            workspace.home,
+        )
     url = typed or workspace.settings.url
     return Invitation(url=url, ledger_id=workspace.ledger_id, roster_hash=workspace.rosters()[-1].hash)
 

@@ -80,7 +80,7 @@ class Cards:
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
             raise VerificationError(
-                "the node shows no card of {agency} by the root key that the roster names", origin
+                "the node has no card for {agency} that is signed with the root key in the roster", origin
             )
         return verifier_of(str(origin), era_keys.card.log_key)
 
@@ -184,13 +184,18 @@ def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> P
     """
     place = judge_receipt(receipt, entry_id, cards)
     if place.origin.agency != agency:
-        raise VerificationError("it is of the log {origin}", place.checkpoint.origin)
+        raise VerificationError(
+            "the receipt belongs to another agency's log, {origin}", place.checkpoint.origin
+        )
     if place.is_certified or cards.logs_of(agency)[-1].name == place.checkpoint.origin:
         return place
     for later in cards.eras_keeping(place.origin, place.index):
         if (yield from _is_kept(place, later)):
             return place
-    raise VerificationError("it is of {origin}, and no later era keeps the entry", place.checkpoint.origin)
+    raise VerificationError(
+        "the receipt is from an earlier era ({origin}), and no later era has kept the entry",
+        place.checkpoint.origin,
+    )
 
 
 def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:

@@ -21,6 +21,7 @@ from ledger.verify.ledger import open_agencies
 from ledger.verify.log import LogVerifier
 from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
+from pledger.errors import with_advice
 from pledger.protocol.procedures import fetch_json
 
 
@@ -90,16 +91,22 @@ def read_log(
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
     if verifier is None:
-        raise VerificationError("no known roster names a log {origin}", Origin(rosters[0].ledger, agency))
+        raise VerificationError(
+            "the log {origin} does not belong to any agency in the known rosters",
+            Origin(rosters[0].ledger, agency),
+        )
     verifier.run()
     newest = verifier.newest()
     if newest is None:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
         if broken[0].code == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
-            raise MissingData(
-                "the log of {agency} is not here yet: that agency can find out why with `pledger node "
-                "doctor`",
-                agency,
+            raise with_advice(
+                MissingData(
+                    "the log of {agency} is not available here yet: ask that agency's operator to check "
+                    "its node",
+                    agency,
+                ),
+                "node.not_ready",
             )
         raise RULES[broken[0].code].error(str(broken[0]))
     return PublicLog(verifier, newest)

@@ -115,7 +115,7 @@ def test_a_command_that_stays_root_refuses_another_users_link(
     link.symlink_to(link.rename(server / "etc/moved"))
     give_away(link)
     card = ("agency", "card", "--rotate", "witness", "--dir", agency.directory, "-o", server / "card.draft")
-    assert f"{link} is a link" in ask(*card, code=output.UNREACHABLE)["text"]
+    assert f"{link} is a symbolic link" in ask(*card, code=output.UNREACHABLE)["text"]
 
 
 def test_a_command_that_stays_root_refuses_another_users_data(server: Path, agency: Agency) -> None:

@@ -104,7 +104,7 @@ def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk
     before = clerk.register(), clerk.entries()
     for kind in ("new", "transfer", "re_entry", "next_year"):
         refused = clerk.type(*enrol(clerk, f"7a-02;Иноземцева Ярослава;{kind}"), "--yes", code=4).stderr
-        assert "Небывалов Тихон" in refused and "another number" in refused
+        assert "Небывалов Тихон" in refused and "a different number" in refused
         assert (clerk.register(), clerk.entries()) == before
 
 
@@ -285,7 +285,11 @@ def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Cle
     with pytest.raises(ListRefused) as refused:
         move_up(clerk, "8", "9", "2026-09-01")
     [problem] = refused.value.problems
-    assert "7a-02" in problem.text and "7a-01" not in problem.text and "Take over that" in problem.text
+    assert (
+        "7a-02" in problem.text
+        and "7a-01" not in problem.text
+        and "Get that colleague's lists" in problem.text
+    )
 
 
 def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:

@@ -22,7 +22,7 @@ def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) 
     ledger_id, before, after = rewritten()
     copy, checkpoint = tmp_path / "newspaper", "log/district/1/checkpoint"
     say("export", "--from", folder_with(before, tmp_path / "before"), "-o", copy)
-    assert "two histories" in say(
+    assert "has forked" in say(
         "export", "--from", folder_with(after, tmp_path / "after"), "-o", copy, code=1
     )
     assert (copy / checkpoint).read_bytes() == before[checkpoint]
@@ -74,7 +74,7 @@ def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Node
     invitation = Invitation(url=agency.url, ledger_id=ledger_id, roster_hash=ledger_id)
     dossier = tmp_path / "dossier.zip"
     for false in (replace(invitation, ledger_id=bytes(32)), replace(invitation, roster_hash=bytes(32))):
-        assert "the invitation names" in say("export", "--from", false, "-o", dossier, code=1)
+        assert "named in the invitation" in say("export", "--from", false, "-o", dossier, code=1)
     assert not dossier.exists()
     say("export", "--from", invitation, "-o", dossier)
     assert ask("verify", dossier, "--ledger", invitation)["verdict"] == "verified"

@@ -167,7 +167,7 @@ def test_a_person_has_three_tries_for_the_passphrase(user: NewUser) -> None:
     assert "The passphrase is wrong" not in user.say("pupils", answers=[], code=1)
     user.environment["PLEDGER_PASSPHRASE"] = None
     assert user.say("pupils", answers=["one", "two", PASSPHRASE]).count("The passphrase is wrong") == 2
-    assert "does not open it" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)
+    assert "does not unlock" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)
 
 
 def test_the_node_of_another_ledger_at_the_port_is_named(tmp_path: Path, nodes: Nodes) -> None:
@@ -215,7 +215,7 @@ def test_an_invitation_refuses_a_history_without_its_roster(user: NewUser, tmp_p
     for before in ((), ("dossier.zip", "--ledger"), ("award.json", "--ledger")):
         said = auditor.say("verify", *before, invitation)
         assert "VERIFIED" in said and "second future" not in said and "from elsewhere" not in said
-        assert "a second history" in auditor.say("verify", *before, other, code=1)
+        assert "a conflicting history" in auditor.say("verify", *before, other, code=1)
 
 
 def test_verify_recognises_the_files_of_operators(user: NewUser, tmp_path: Path) -> None:

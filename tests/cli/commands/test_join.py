@@ -372,12 +372,12 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     true = invitation_of(founder)
     founder.say("join")
     workspace = open_workspace(founder.home / ".pledger")
-    with pytest.raises(VerificationError, match="fewer versions"):
+    with pytest.raises(VerificationError, match="fewer roster versions"):
         store_rosters(workspace, DirectorySource(copy), 1)
     nodes.served[0].stop()
     shutil.copytree(copy / "roster", founder.directory / "roster", dirs_exist_ok=True)
     founder.serve(nodes)
-    assert "second history" in beside(founder, "clerk").say("join", true, "--school", "school-7", code=1)
+    assert "conflicting histor" in beside(founder, "clerk").say("join", true, "--school", "school-7", code=1)
     assert "as evidence" in founder.say("join", invitation_of(founder), code=1)
     node = sport.serve(nodes)
     wait_for(lambda: node.status()["condition"]["rival_rosters"], "the evidence")

@@ -31,7 +31,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     assert "No family has ended a share that was viewed here" in sport.type("portfolio", "--shared").stdout
     ending = number[-4:]
     assert (
-        "still shares these records"
+        "still sharing these records"
         in sport.type("portfolio", "--shared", ending, "--destroyed", code=2).stderr
     )
 
@@ -60,16 +60,20 @@ def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties
     """A former agency or a damaged list of queries does not stop sending."""
     sport = region.sport
     assert "16 digits" in sport.type("portfolio", "--shared", "1234", "--at", "district", code=None).stderr
-    assert "known are" in sport.type("portfolio", "--shared", "0" * 16, "--at", "nowhere", code=2).stderr
+    assert (
+        "the known agencies are"
+        in sport.type("portfolio", "--shared", "0" * 16, "--at", "nowhere", code=2).stderr
+    )
     assert (
         "Ask the family" in sport.type("portfolio", "--shared", "0" * 16, "--at", "district", code=2).stderr
     )
     assert (
-        "nothing was shown here" in sport.type("portfolio", "--shared", "3452", "--destroyed", code=2).stderr
+        "no shared records were viewed"
+        in sport.type("portfolio", "--shared", "3452", "--destroyed", code=2).stderr
     )
     QUERIES.write(sport.store, [AnsweredQuery(agency="gone", share="00", ending="3452", day="2026-09-01")])
     sport.type("outbox", "send")
-    assert "no address of agency gone" in sport.type("portfolio", "--shared", code=2).stderr
+    assert "the address of agency gone is unknown" in sport.type("portfolio", "--shared", code=2).stderr
     with sport.store.writing() as database:
         database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
     assert "is damaged" in sport.type("outbox", "send").stderr

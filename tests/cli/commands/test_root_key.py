@@ -76,7 +76,7 @@ def test_a_wrong_root_key_or_passphrase_changes_nothing(district: Agency, tmp_pa
         ("repair", "open", "--reason", "restored"),
     ):
         words = (*command, "--dir", district.directory, "--yes", "--root-key")
-        assert "does not open" in say(*words, keys / "root.key", "--root-passphrase-file", wrong, code=None)
+        assert "does not unlock" in say(*words, keys / "root.key", "--root-passphrase-file", wrong, code=None)
         assert "no root key" in say(*words, keys / "node.key", code=2)
     assert "stick" in say(
         *NEW, "--dir", tmp_path / "north", "--root-key", tmp_path / "usb" / "root.key", code=2

@@ -172,7 +172,7 @@ def test_two_commands_do_not_work_in_one_workspace_at_once(new_computer: Compute
 def test_a_wrong_passphrase_opens_nothing(new_computer: Computer) -> None:
     path = new_computer.file("wrong", "not it\n")
     told = new_computer.type("outbox", "list", "--passphrase-file", path, code=1).stderr
-    assert "type it again" in told and "do:" not in told
+    assert "check the keyboard layout" in told and "do:" not in told
 
 
 def test_without_a_terminal_no_passphrase_is_asked(new_computer: Computer) -> None:
@@ -234,7 +234,7 @@ def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
     bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;7;new;2024-09-01;7а\n"
     result = new_computer.type(*enrolling(new_computer, bad), code=4)
     assert "class_level" in result.stderr
-    assert "is in this list twice" in result.stderr
+    assert "is in the list twice" in result.stderr
     assert not has_register(new_computer.workspace.database_path)
     assert new_computer.entries() == []
 

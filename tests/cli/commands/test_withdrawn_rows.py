@@ -33,7 +33,7 @@ def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk
         before = computer.entries()
         value = computer.ask(*marks(computer, rows), *words, code=4)
         problems = value.get("refused") or value["problems"]
-        assert len(problems) == rows and "withdrawn from this pupil earlier" in problems[0]["text"]
+        assert len(problems) == rows and "withdrawn for this pupil earlier" in problems[0]["text"]
         assert computer.entries() == before
     assert colleague.ask(*marks(colleague, rows), "--again")["recorded"] == rows
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
@@ -90,7 +90,7 @@ def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> Non
     refile(clerk, first, "7a-02")
     for computer, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
         refused = computer.type(*marks(computer, 1), *words, code=4)
-        assert "withdrawn from this pupil earlier" in refused.output
+        assert "withdrawn for this pupil earlier" in refused.output
 
 
 def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None:

@@ -70,12 +70,12 @@ def authority(tmp_path: Path) -> trustme.CA:
 
 
 WRONG = {
-    "expired": ("its certificate has expired", "истёк"),
-    "to come": ("its certificate is not valid yet", "ещё не действует"),
-    "another name": ("its certificate is for another name", "другое имя"),
-    "unknown issuer": ("this computer does not trust the issuer of its certificate", "не доверяет"),
-    "self-signed": ("its certificate is self-signed", "подписан им самим"),
-    "no TLS": ("it does not speak https", "не по https"),
+    "expired": ("the server's certificate has expired", "истёк"),
+    "to come": ("the server's certificate is not valid yet", "ещё не действует"),
+    "another name": ("the server's certificate is for another host name", "другое имя"),
+    "unknown issuer": ("this computer does not trust the issuer of the server's certificate", "не доверяет"),
+    "self-signed": ("the server's certificate is self-signed", "самоподписанный"),
+    "no TLS": ("the server does not use https", "не работает по https"),
 }
 
 
@@ -112,7 +112,10 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
     tmp_path: Path, authority: trustme.CA
 ) -> None:
     """An expired certificate is not taken for another process at the node's address."""
-    expected, commands = {-1: ["its certificate has expired"], 13: ["its certificate expires on"], 15: []}, []
+    expected, commands = (
+        {-1: ["the server's certificate has expired"], 13: ["its certificate expires on"], 15: []},
+        [],
+    )
     with ExitStack() as pages:
         for days, port in zip(expected, free_ports(len(expected)), strict=True):
             agency = founded(tmp_path / str(days))["district"]

@@ -42,7 +42,7 @@ def test_the_history_cannot_be_exchanged_while_a_newcomer_waits(monkeypatch: pyt
     known = joining.look_at_ledger(INVITATION)
     rival = roster(["a1", "puppet"], follows=FIRST)
     show(monkeypatch, rival, roster(["a1", "puppet", "sport"], follows=rival))
-    with pytest.raises(VerificationError, match="second history"):
+    with pytest.raises(VerificationError, match="conflicting history"):
         joining.look_at_ledger(INVITATION, known)
 
 

@@ -101,5 +101,5 @@ def test_an_old_offer_of_a_recovery_key_does_not_replace_the_new_offer(rosters: 
 def test_a_node_cannot_put_another_request_under_a_code(rosters: Rosters) -> None:
     procedure = fetch_join_request(request_of("anna", rosters).check_code)
     next(procedure)
-    with pytest.raises(VerificationError, match="another check code"):
+    with pytest.raises(VerificationError, match="does not match the check code"):
         procedure.send(Response(status=200, body=request_of("thief", rosters).raw))

@@ -440,5 +440,5 @@ def test_a_bundle_that_ends_before_what_is_held_is_of_another_history() -> None:
     """The other branch of a fork may be shorter in bytes, so a web server answers 416."""
     procedure = fetch_leaves(ORIGIN, Tile(level=None, index=0, width=6), 5, 1982)
     assert next(procedure).offset == 1982
-    with pytest.raises(VerificationError, match="fewer bytes"):
+    with pytest.raises(VerificationError, match="is shorter than"):
         procedure.send(Response(status=416))

@@ -238,7 +238,7 @@ def test_without_the_node_nothing_is_signed(
     monkeypatch.undo()
     nodes.served[0].stop()
     for call in (*calls, lambda: school.portfolio("p1"), lambda: school.wait(record)):
-        with pytest.raises(Unreachable, match="check that the agency's node runs"):
+        with pytest.raises(Unreachable, match="check that the agency's node is running"):
             call()
     assert clerk.entries() == before and "subject_result" in school.kinds()
 

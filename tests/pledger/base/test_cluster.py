@@ -78,5 +78,5 @@ def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> 
         cluster.scale(1)
         cluster.wait_for_workers(1)
         monkeypatch.setattr("pledger.base.workers.VERSION", "0.0.1")
-        with pytest.raises(LedgerError, match="has no pledger"), judging_on(cluster.scheduler_address):
+        with pytest.raises(LedgerError, match="does not have pledger"), judging_on(cluster.scheduler_address):
             pass

@@ -25,7 +25,7 @@ def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
     path.symlink_to(victim)
     with pytest.raises(Conflict):
         create_file(path, b"ours")
-    with pytest.raises(StoreError, match="this is a link"):
+    with pytest.raises(StoreError, match="this is a symbolic link"):
         open_to_append(path)
     replace_file(path, b"ours")
     assert (victim.read_bytes(), path.read_bytes(), path.is_symlink()) == (b"theirs", b"ours", False)
@@ -78,5 +78,5 @@ def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
 )
 def test_tables_within_tables_are_refused_before_toml_is_read(deep: str) -> None:
     """Python's reader takes quadratic time: 60 KB of nested tables kept the reader busy for minutes."""
-    with pytest.raises(Malformed, match="points in line 2"):
+    with pytest.raises(Malformed, match="dots in line 2"):
         parse_toml(f"x = 1\n{deep}\n".encode())

@@ -82,7 +82,7 @@ def test_no_secret_stands_in_the_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize("wrong", ["верная лошадь, батаре", PASSPHRASE + " ", PASSPHRASE.upper(), "x"])
 def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None:
     write(tmp_path / "node.keys")
-    with pytest.raises(VerificationError, match="passphrase does not open it"):
+    with pytest.raises(VerificationError, match="passphrase does not unlock"):
         read_key_file(tmp_path / "node.keys", wrong)
 
 
@@ -132,7 +132,7 @@ def test_a_passphrase_typed_on_another_keyboard_is_the_same(tmp_path: Path) -> N
 
 def test_existing_keys_are_never_overwritten(tmp_path: Path) -> None:
     before = write(tmp_path / "node.keys")
-    with pytest.raises(Conflict, match="exists already"):
+    with pytest.raises(Conflict, match="already exists"):
         write(tmp_path / "node.keys", seed=2)
     assert (tmp_path / "node.keys").read_bytes() == before
 

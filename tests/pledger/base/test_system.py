@@ -37,7 +37,7 @@ def test_a_file_is_held_by_one_alone(tmp_path: Path) -> None:
 def test_a_refusal_to_replace_a_file_is_final(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Only on Windows a second attempt can help."""
     monkeypatch.setattr(os, "replace", mock.Mock(side_effect=[PermissionError(13, "Permission denied")]))
-    with pytest.raises(StoreError, match="check owner and mode"):
+    with pytest.raises(StoreError, match="check the owner and the permissions"):
         replace_file(tmp_path / "out", b"new")
     assert list(tmp_path.iterdir()) == []
 

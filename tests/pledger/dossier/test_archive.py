@@ -151,7 +151,7 @@ def test_a_dossier_packed_by_an_unusual_method_is_refused(
     """Such a method may need gigabytes before its first byte."""
     report = judged(packed(_members(archive), method), world.ledger_id, tmp_path / "d.zip")
     assert report.verdict == "failed"
-    assert "only stored and deflated" in report.problems[0].text
+    assert "other than store or deflate" in report.problems[0].text
 
 
 def _with_field(data: bytes, name: str, offset: int, value: int, form: str = "<H") -> bytes:
@@ -259,7 +259,7 @@ def test_leaves_packed_smaller_than_their_signatures_are_refused(archive: bytes,
     name = "log/district/1/tile/entries/000"
     leaf = decode_bundle(_members(archive)[f"{name}.p/5"], 5)[-1]
     source = ZipSource(_saved(packed({name: encode_bundle([leaf] * 256)}, zipfile.ZIP_DEFLATED), tmp_path))
-    with pytest.raises(Malformed, match="claims to pack"):
+    with pytest.raises(Malformed, match="implausible compression ratio"):
         source.read(name, bytes_max=1 << 20)
 
 
@@ -298,7 +298,7 @@ def test_a_link_that_leads_outside_is_not_followed(world: World, tmp_path: Path)
     assert DirectorySource(tree).read(checkpoint, bytes_max=10_000) is not None
     (tree / checkpoint).unlink()
     (tree / checkpoint).symlink_to(outside / checkpoint)
-    with pytest.raises(Malformed, match="leads outside"):
+    with pytest.raises(Malformed, match="points outside"):
         DirectorySource(tree).read(checkpoint, bytes_max=10_000)
     assert verify(DirectorySource(tree), world.ledger_id).verdict == "failed"
     (tree / "roster" / "1.json").unlink()
@@ -374,5 +374,5 @@ def test_a_size_that_is_a_lie_does_not_fill_the_memory(world: World, tmp_path: P
     log = world.logs[AGENCY]
     claim = Checkpoint(origin=str(log.origin), size=2**62, root=bytes(32))
     files = world.tree() | {f"{log.origin.path}/checkpoint": sign_checkpoint(claim, key("district log"))}
-    with pytest.raises(Malformed, match="more than a ZIP holds"):
+    with pytest.raises(Malformed, match="too many for a ZIP file"):
         write(tmp_path / "d.zip", members_of(MemorySource(files), world.ledger_id))

@@ -177,7 +177,7 @@ def test_a_rival_roster_replaces_nothing(tmp_path: Path) -> None:
     first.next_roster(first.root_names, last_write_day=30_000)
     second.next_roster(second.root_names, last_write_day=30_001)
     put(first, str(tmp_path))
-    with pytest.raises(VerificationError, match="another roster"):
+    with pytest.raises(VerificationError, match="differs from the same roster version"):
         put(second, str(tmp_path))
     assert (tmp_path / "roster/2.json").read_bytes() == first.roster.raw
     assert [path.read_bytes() for path in tmp_path.glob("rivals/*/2.json")] == [second.roster.raw]

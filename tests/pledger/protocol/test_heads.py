@@ -146,5 +146,5 @@ def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
 
 def test_changes_do_not_add_up_without_bound() -> None:
     rows = [row(f"a{number:05}") for number in range(ROWS_MAX + 1)]
-    with pytest.raises(VerificationError, match="add up"):
+    with pytest.raises(VerificationError, match="would have more than"):
         merge(whole(*rows[:-1]), replace(whole(*rows), is_whole=False, rows=tuple(rows[-1:])))

@@ -36,14 +36,14 @@ def test_a_cut_or_mistyped_invitation_is_no_invitation(unit: str) -> None:
     text = str(replace(INVITATION, unit=unit))
     for at in range(len(INVITATION.url), len(text) - 1):
         for damaged in (text[:at], text[:at] + ("b" if text[at] == "a" else "a") + text[at + 1 :]):
-            with pytest.raises(Malformed, match="not a whole invitation"):
+            with pytest.raises(Malformed, match="incomplete or mistyped"):
                 parse_invitation(damaged)
 
 
 def test_the_founders_second_future_does_not_fit_an_invitation() -> None:
     INVITATION.check_rosters([FIRST, SECOND, roster(names(4), follows=SECOND)])
     for chain in ([FIRST], [FIRST, roster(["a1", "puppet", "doll"], follows=FIRST)]):
-        with pytest.raises(VerificationError, match="a second history"):
+        with pytest.raises(VerificationError, match="a conflicting history"):
             INVITATION.check_rosters(chain)
 
 
@@ -55,5 +55,5 @@ def test_a_check_code_has_100_bits() -> None:
 def test_a_check_code_is_taken_as_people_type_it() -> None:
     assert parse_code("7k2m qOzd-4Ixb n8rtw5he") == "7K2M-Q0ZD-41XB-N8RT-W5HE"
     for typed in ("", "7K2M-Q0ZD-41XB-N8RT", "7K2M-Q0ZD-41XB-N8RT-W5HU", "7К2М-Q0ZD-41XB-N8RT-W5HE"):
-        with pytest.raises(Malformed, match="not a check code"):
+        with pytest.raises(Malformed, match="not a valid check code"):
             parse_code(typed)

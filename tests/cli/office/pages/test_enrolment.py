@@ -117,7 +117,7 @@ def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
     for field in ("date", "shown_on"):
         office.get("add")
         text = office.press("Check it", **CHILD | {field: "1.12.26?"})
-        assert "The program has failed" not in text and office.status < 500
+        assert "An internal error occurred" not in text and office.status < 500
         assert "Sign" not in office.buttons
 
 

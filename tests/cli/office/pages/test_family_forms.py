@@ -51,7 +51,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")
         text = office.press("Check it", {"form": ("no.pdf", b"no")}, scope="recording", signed_on=TODAY)
-        assert "Record nothing that no law requires." in text
+        assert "Record only what the law requires." in text
         assert "In force since" in office.press("Sign")
     with at_work(colleague) as session:
         catch_up(session, "send")
@@ -126,13 +126,17 @@ def test_the_colleague_reads_for_whom_a_form_counts(clerk: Clerk) -> None:
     wish = {"kinds": ["subject_result"], "signed_on": TODAY}
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Have records erased")
-        assert "has no slip 00000000" in office.press("Check it", form, **wish, slip="00000000")
+        assert "has no valid slip with the number 00000000" in office.press(
+            "Check it", form, **wish, slip="00000000"
+        )
         open_alena(office, "A form the family signed", "Have records erased")
         assert f"holder of slip {number}" in office.press("Check it", form, **wish, slip=number.upper())
         waiting = re.findall("number ([0-9a-f]+)", office.press("Sign"))[0]
     with unlocked_office(colleague.home) as office:
         office.get("classes")
-        assert f"counts for the holder of slip {number}" in office.press("Show it", waiting=waiting)
+        assert f"counts as a request from the holder of slip {number}" in office.press(
+            "Show it", waiting=waiting
+        )
 
 
 def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> None:
@@ -149,8 +153,8 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
     with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=waiting)
-    assert f"asked for with slip {number_of(slip_key(lost.seed).public_key)}" in text
-    assert "Show the records to nobody outside the school." in text
+    assert f"request was made with slip {number_of(slip_key(lost.seed).public_key)}" in text
+    assert "Do not show the records to anybody outside the school." in text
 
 
 def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
@@ -163,7 +167,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         office.press("Yes")
         open_alena(office, "A form the family signed", "Have records erased")
         text = office.press("Check it", FORM, kinds=["subject_result"], signed_on=TODAY)
-        assert "has asked for it: Final mark or exam result" in text
+        assert "has requested it: Final mark or exam result" in text
         text = office.press("Sign")
         assert "Not in force yet" in text
         [wish] = re.findall("number ([0-9a-f]+)", text)

@@ -69,7 +69,7 @@ def test_no_page_shows_a_hidden_record_or_fails_without_it(clerk: Clerk) -> None
             while waiting - visited:
                 visited.add(link := min(waiting - visited))
                 text = office.get(link.split("/", 2)[2])
-                assert "Algebra" not in text and "Алгебра" not in text and "has failed" not in text, link
+                assert "Algebra" not in text and "Алгебра" not in text and "internal error" not in text, link
                 waiting |= {
                     path for path in office.page.links.values() if path.startswith("/") and "-20" not in path
                 }

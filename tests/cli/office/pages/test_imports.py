@@ -183,7 +183,7 @@ def test_a_conflict_can_be_corrected_after_the_rest_was_signed(office: OfficeCli
     preview = office.url
     office.press("Sign 1 mark")
     office._go("GET", preview)
-    assert "Recorded 5 (excellent), file 4 (good)" in office.text
+    assert "Recorded as 5 (excellent); the file has 4 (good)" in office.text
     assert "Everything in this file is recorded already." in office.press("Correct this record")
 
 
@@ -303,7 +303,7 @@ def test_two_tabs_sign_no_two_marks_for_one_thing(
     node.answers[:] = [down()] * 9
     office.press("Sign 1 mark")
     office.html, office.url = first
-    assert "is in the outbox with other content" in office.press("Sign 1 mark")
+    assert "waiting in the outbox with different values" in office.press("Sign 1 mark")
     assert computer.marks("term", "value") == [("7a-03", "q1", "4")]
 
 

@@ -227,7 +227,7 @@ def test_a_proposal_that_is_taken_back_is_never_reported_as_answered(
     sent = propose_with(desk.mother)
     desk.check_first()
     desk.mother.ask("take_back", {"proposal": sent})
-    assert "no longer waits" in desk.office.press("Sign") and desk.awards == []
+    assert "no longer pending" in desk.office.press("Sign") and desk.awards == []
     sent, answer = propose_with(desk.mother), proposals._answer
 
     def take_back_first(*arguments: Any, **named: Any) -> bool:

@@ -73,7 +73,7 @@ def test_no_key_is_made_by_what_is_wrong(
     false = replace(parse_invitation(agency.invitation), roster_hash=bytes(32))
     for typed, told in (
         ({"invitation": str(false)}, "does not show the ledger that you were invited to"),
-        ({"invitation": agency.invitation[:-3]}, "not a whole invitation"),
+        ({"invitation": agency.invitation[:-3]}, "incomplete or mistyped"),
         ({"again": "another horse"}, "not the same"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": ""}, "does not name your school"),

@@ -92,7 +92,7 @@ def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pyte
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(sender, "fetch_digest", lambda session: 1 // 0)
     office = unlocked_office(clerk.home)
-    wait_for(lambda: "The program has failed (ZeroDivisionError" in office.get("classes"), "the page")
+    wait_for(lambda: "An internal error occurred (ZeroDivisionError" in office.get("classes"), "the page")
     office.close()
 
 

@@ -110,7 +110,7 @@ def test_no_node_shows_another_request_as_the_one_that_is_taken_back() -> None:
     request = asked_by(key("clerk"), PAPER, form)
     answer = {"request": [request.raw, request.signature], "until": "2026-09-08"}
     session = session_with(answer | {"taken_back": [shown.owner_part, shown.shown_part]})
-    with pytest.raises(Malformed, match="does not show the request"):
+    with pytest.raises(Malformed, match="did not return the request"):
         find_waiting(session, request.id.hex()[:8])
 
 

@@ -75,7 +75,7 @@ def test_a_lost_computer_comes_back_from_the_newest_backup(clerk: Clerk, stick: 
     back_up(clerk, stick)
     before = clerk.entries(), clerk.register(), clerk.workspace
     shutil.rmtree(clerk.home)
-    assert "wait for the node again: 1" in clerk.type("staff", "restore", stick).stdout
+    assert "waiting to be sent: 1" in clerk.type("staff", "restore", stick).stdout
     assert (clerk.entries(), clerk.register(), clerk.workspace) == before
     assert {path.name for path in clerk.home.iterdir()} == {
         ".lock",
@@ -108,7 +108,7 @@ def test_30_days_after_an_erasure_an_older_backup_has_only_names(
     erase_fives(clerk, nodes, days_ago=GONE_AFTER_DAYS)
     new = back_up(clerk, stick)
     shutil.rmtree(clerk.home)
-    assert "no longer open" in clerk.type("staff", "restore", old).stdout
+    assert "no longer be decrypted" in clerk.type("staff", "restore", old).stdout
     assert (clerk.register().pupils, clerk.entries()) == (pupils, [])
     clerk.type("staff", "restore", new)
     assert marks(clerk) == ["4"]
@@ -182,7 +182,7 @@ def test_the_text_of_a_signed_notice_outlasts_the_records(
     backup = back_up(clerk, stick)
     erase_fives(clerk, nodes, days_ago=GONE_AFTER_DAYS)
     shutil.rmtree(clerk.home if is_lost else notice.path_in(clerk.home).parent)
-    assert "no longer open" in clerk.type("staff", "restore", backup).stdout
+    assert "no longer be decrypted" in clerk.type("staff", "restore", backup).stdout
     assert notice.path_in(clerk.home).read_bytes() == notice.text.encode()
 
 
@@ -196,7 +196,7 @@ def test_a_new_key_takes_over_the_backup_of_a_stolen_computer(
     assert "no rights" in heir.type("staff", "restore", backup, code=2).stderr
     grant(clerk.agency, "heir")
     erase_fives(clerk, nodes)
-    assert "did not come back: 1" in heir.type("staff", "restore", backup).stdout
+    assert "were not restored: 1" in heir.type("staff", "restore", backup).stdout
     assert (heir.register().pupils, marks(heir)) == (clerk.register().pupils, ["4"])
 
 
@@ -253,7 +253,7 @@ def test_without_news_of_erasures_nothing_is_saved_or_put_back(
     monkeypatch.setattr(family_news, "ask_news", lose_connection)
     assert "no backup was made" in clerk.type("staff", "backup", stick, code=None).stderr
     shutil.rmtree(clerk.home)
-    assert "Nothing was put back" in clerk.type("staff", "restore", backup, code=None).stderr
+    assert "nothing was restored" in clerk.type("staff", "restore", backup, code=None).stderr
     assert [*stick.iterdir(), *clerk.home.iterdir()] == [backup, clerk.home / ".lock"]
 
 
@@ -305,4 +305,4 @@ def test_a_workspace_in_a_cloud_folder_gets_a_warning(
     moved = Clerk(clerk.agency, clerk.name, shutil.copytree(clerk.home, clerk.folder / folder / "pledger"))
     assert ("cloud" in moved.type("outbox", "list").stderr) == is_cloud
     with unlocked_office(moved.home) as office:
-        assert ("is copied to a cloud" in office.get("classes")) == is_cloud
+        assert ("synchronised with a cloud" in office.get("classes")) == is_cloud

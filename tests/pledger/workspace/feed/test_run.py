@@ -195,7 +195,7 @@ def test_two_changes_of_year_change_no_old_mark(
 def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(school: School) -> None:
     """A reading whose period is in columns goes on as before."""
     old = ("--reading", NIGHTS / "published-0.1.0.json")
-    assert "--until DAY" in school.run(moodle_export(school, "5"), *old, code=6)["text"]
+    assert "--until DAY" in school.run(moodle_export(school, "5"), *old, code=6)["do"]
     assert school.feed.records() == []
     assert outcome(school.run(moodle_export(school, "5"), *old, "--until", str(prompts.now().date()))) == (
         30,
@@ -348,7 +348,7 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
 
     file = school.feed.file("new.jsonl", json.dumps(mark("M-003")))
     words = ("--source", "moodle", "--unattended")
-    assert "--role feed" in school.clerk.type("import", file, *words, code=2).output
+    assert 'role "feed"' in school.clerk.type("import", file, *words, code=2).output
     school.feed.type(
         "import", school.feed.file("cut.jsonl", file.read_text() + '\n{"pupil": "M-'), *words, code=6
     )

@@ -159,7 +159,7 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
     for first, local_id, says in (
         ("7a-01", "7a-01", "named twice"),
         ("7a-01", "7a-99", "not in the class register"),
-        ("7a-02", "7a-01", "is already a second local id of 7a-01"),
+        ("7a-02", "7a-01", "is already marked as a duplicate of 7a-01"),
     ):
         with pytest.raises(Usage, match=says):
             join(offline_clerk, first, local_id, offline=True)

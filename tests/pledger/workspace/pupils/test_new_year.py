@@ -193,7 +193,9 @@ def test_a_list_of_leavers_names_the_classmates_whom_it_lacks() -> None:
         **draft.steps,
         ADA.pseudonym: Step(exit_type="transferred", day="2027-08-15"),
     }
-    assert result.remarks == ["The list lacks these pupils, who leave in the draft: Thistle Dev"]
+    assert result.remarks == [
+        "These pupils are marked as leaving in the draft, but are not in this list: Thistle Dev"
+    ]
     with pytest.raises(ListRefused):
         with_leavers(
             draft, register, rows_of("local_id exit_type date", [f"{ADA.local_id};other;2026-07-20"])

@@ -57,7 +57,7 @@ def test_an_issuer_neither_reads_nor_changes_what_the_school_recorded(school: Cl
     office.type("import", office.file("exams.csv", EXAMS), "--yes")
     [exam, _] = office.entries()[-1].records
     told = office.type("correct", mark.hash.hex(), "value=3", "--yes", code=4).stderr
-    assert "that this key may read" in told
+    assert "this key may not read it" in told
     told = school.type("withdraw", exam.hash.hex(), "--reason", "court", "--yes", code=4).stderr
     assert "only exams records and corrects this" in told
     marks = office.file("marks.csv", RESULTS.replace("Алгебра", "География"))

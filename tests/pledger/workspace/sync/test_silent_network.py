@@ -45,9 +45,11 @@ def test_a_network_that_swallows_packets_is_waited_for_once(
     monkeypatch.setattr(http_exchange, "exchange", count)
     monkeypatch.setattr(http_client, "CONNECT_TIMEOUT_S", 0.2)
     said = swallowing.type("import", swallowing.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-    assert len(asked) == 1 and "nothing accepts connections there" in said.stderr
+    assert len(asked) == 1 and "the connection attempt timed out" in said.stderr
     assert swallowing.states() == ["waiting"]
-    assert "не принимает соединение" in swallowing.type("outbox", "send", "--lang", "ru", code=5).stderr
+    assert (
+        "не удалось дождаться соединения" in swallowing.type("outbox", "send", "--lang", "ru", code=5).stderr
+    )
 
 
 def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
@@ -63,7 +65,7 @@ def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
     monkeypatch.setattr(http_exchange, "exchange", drip)
     said = new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
     # The questions for cards and for losses have a short time limit. Only the check waits for a whole minute.
-    assert asked == ["/v1/cards", REQUESTS_PATH, REQUESTS_PATH] and "it took too long" in said.stderr
+    assert asked == ["/v1/cards", REQUESTS_PATH, REQUESTS_PATH] and "the request timed out" in said.stderr
     assert new_clerk.states() == ["waiting"]
 
 
