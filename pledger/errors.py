@@ -29,14 +29,13 @@ def with_advice(error: _Error, code: str) -> _Error:
 
 
 class Usage(Malformed):
-    """The command cannot be run with the typed arguments. The message says what to type instead."""
+    """The arguments are not valid for this operation. The message says what to change."""
 
 
 class OtherCopy(Usage):
     """Another copy of an agency's node answers at one of the agency's addresses."""
 
     def __init__(self, agency: str, url: str) -> None:
-        """Keep the address at which the copy answers."""
         super().__init__(
             "another copy of the node of {agency} is running at {url}, and two copies must never both write "
             "to the log. Staff and other agencies connect to that copy, so keep it and do not start this "
@@ -48,7 +47,7 @@ class OtherCopy(Usage):
 
 
 class Undone(LedgerError):
-    """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
+    """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 
 
 class NoWorkspace(Undone):
@@ -87,7 +86,6 @@ class DamagedWorkspace(StoreError):
     """The database of a workspace has content that this program did not write with this staff key."""
 
     def __init__(self, path: Path, detail: object) -> None:
-        """Name the file, the damaged part, and the ways back."""
         super().__init__(
             "{path} is damaged, or was written with another staff key or program version ({detail}). "
             "Restore your newest backup, or get the names and records from a colleague",
@@ -111,7 +109,7 @@ INVALID = "field.invalid"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExistingRecord:
-    """The record that states a fact already."""
+    """The record that already states the same fact as a new record."""
 
     hash: bytes
     signer: bytes | None = None
@@ -170,7 +168,6 @@ class UnreadableSource(LedgerError):
     """The source of a feed is empty, or cannot be read as a whole. Nothing was signed."""
 
     def __init__(self, source: str, why: str) -> None:
-        """Name the source, and the reason for the refusal."""
         super().__init__("nothing was imported from the source {source}: {why}", source, why)
 
 
@@ -191,7 +188,6 @@ class RowsLeftOut(LedgerError):
     """Some rows were left out while the others were signed."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
-        """Create the error from the problems of all rows that were left out."""
         count = len({problem.where for problem in problems})
         super().__init__(
             "{count} row or cell was not imported", count, plural="{count} rows or cells were not imported"

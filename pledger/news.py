@@ -1,7 +1,7 @@
-"""Defines the news that a workspace learns while it does something else: erasures, disputes, a repaired log.
+"""Defines the notifications that arise during other work: erasures, disputes, a repaired log.
 
-News are values. Commands and the office put them into words (``cli.terminal.news``), and programs get them
-as they are.
+Notifications are data. Commands and the office turn them into messages (``cli.terminal.news``), and programs
+get them unchanged.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
-"""Keeps an exception that nobody has foreseen inside the request or the peer that caused it.
+"""Confines an unexpected exception to the request or the peer that caused it.
 
-The work for one request or one peer runs in `contained`. Any exception there, also a failed ``assert``,
-becomes a `LedgerError`, and then takes the way of a full disk: an open transaction is rolled back, the asker
-gets a problem document, the peer gets a pause. ``docs/adr/0020-what-ends-a-node.md`` says what still ends a
-node.
+The work for one request or one peer runs in `contained`. Any exception there, including a failed ``assert``,
+becomes a `LedgerError`, and is then handled like a full disk: an open transaction is rolled back, the client
+gets an error response, and the peer is not asked for a while. ``docs/adr/0020-what-ends-a-node.md`` says what
+still stops a node.
 
 The text of such an exception is never shown or logged, because it may quote a record or a stranger's bytes.
-Like the log, the counts belong to the process.
+Logging and counters are per process.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ Work: TypeAlias = Literal["request", "peer", "other"]
 REPEAT_S = 3600.0
 """Seconds before the same exception from the same line is logged again."""
 FRAMES_MAX = 20
-"""Most calls that the log names, from the innermost."""
+"""Most stack frames that are logged, counting from the innermost."""
 
 _counts: dict[Work, int] = {"request": 0, "peer": 0, "other": 0}
 _logged_at: dict[tuple[Work, str], float] = {}
@@ -38,10 +38,10 @@ _lock = Lock()
 
 
 class Unforeseen(LedgerError):
-    """The program has met an exception that it does not expect. This says nothing about the data."""
+    """An internal error: the program raised an unexpected exception. It does not mean that the
+    data is wrong."""
 
     def __init__(self, error: BaseException) -> None:
-        """Name the class of ``error``, and the line that raised it."""
         super().__init__(
             "An internal error occurred ({error}, {where})", type(error).__name__, _calls(error)[-1]
         )
@@ -49,7 +49,8 @@ class Unforeseen(LedgerError):
 
 @contextmanager
 def contained(work: Work) -> Iterator[None]:
-    """Let only a `LedgerError` leave the block: `note` any other exception, and raise `Unforeseen`."""
+    """Convert any exception in the block other than a `LedgerError` into `Unforeseen`, and log it with
+    `note`."""
     try:
         yield
     except LedgerError:
@@ -59,7 +60,7 @@ def contained(work: Work) -> Iterator[None]:
 
 
 def note(work: Work, error: BaseException) -> Unforeseen:
-    """Count an exception, and log it unless that was done lately; return the error that stands for it."""
+    """Count an unexpected exception, log it unless it was logged recently, and return it as `Unforeseen`."""
     unforeseen, now = Unforeseen(error), time.monotonic()
     with _lock:
         _counts[work] += 1

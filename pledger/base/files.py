@@ -38,11 +38,10 @@ PUBLIC_MODE = 0o644
 """Mode for files without secrets that are passed on: everybody can read."""
 
 TOML_POINTS_MAX = 30
-"""Largest number of points in a key of TOML. The parser's time grows with the square of the parts of a
-key."""
+"""Most dots in a TOML key. The parser's time grows with the square of the number of parts."""
 _KEY_PART = r"""[\w-]+|"(?:[^"\\]|\\.)*"|'[^']*'"""
 _LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{TOML_POINTS_MAX + 1}}}")
-"""Matches a key with too many points, but no list of addresses."""
+"""Matches a key with too many dots, but not a list of addresses."""
 
 _ADVICE = {
     errno.ENOSPC: Sentence("the disk is full: free some space and try again"),

@@ -18,8 +18,6 @@ _logger.addHandler(logging.NullHandler())  # a command that runs a node for a mo
 
 
 class _JsonLines(logging.Formatter):
-    """Formats each event as a line of JSON."""
-
     def format(self, record: logging.LogRecord) -> str:
         """Return the event as JSON, with time, level, name and fields."""
         time = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
@@ -38,7 +36,8 @@ def json_bytes(value: object) -> bytes:
 
 
 def start() -> None:
-    """Write all later events to standard error; only warnings and errors while in a terminal's background."""
+    """Write all later events to standard error. A background job in a terminal writes only warnings and
+    errors."""
     handler = logging.StreamHandler()
     handler.addFilter(lambda record: record.levelno >= logging.WARNING or not is_background_job())
     handler.setFormatter(_JsonLines())
@@ -58,7 +57,7 @@ def fault(name: str, error: BaseException, **fields: Any) -> None:
 
 
 class LastingFault:
-    """Logs the error of work that is tried again and again, but not the same line twice in a row."""
+    """Logs the errors of an operation that is retried, without logging the same error twice in a row."""
 
     def __init__(self, name: str) -> None:
         """``name`` is the name of the event."""

@@ -119,7 +119,7 @@ def held(stream: BinaryIO) -> Iterator[bool]:
 
 @contextlib.contextmanager
 def shared(stream: BinaryIO) -> Iterator[None]:
-    """Keep `held` out of a file until the block ends, together with any other such blocks. Not on Windows."""
+    """Hold a shared lock on a file until the block ends, which excludes `held`. Not available on Windows."""
     if sys.platform == "win32":
         raise NotImplementedError("only nodes share a lock, and they run on Linux")
     else:
@@ -157,7 +157,8 @@ def sync_folder(folder: Path) -> None:
 
 
 def forget_cached(stream: BinaryIO) -> None:
-    """Let the next reads of a synced file come from the disk, where the system can do that."""
+    """Drop a synced file from the system's cache, where possible, so that the next reads come from
+    the disk."""
     if sys.platform == "linux":
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
@@ -197,17 +198,17 @@ def is_root() -> bool:
 
 
 def has_root_rights() -> bool:
-    """Return whether this process runs as root, or only works `as_owner` for now."""
+    """Return whether this process runs as root, or has only dropped root temporarily with `as_owner`."""
     return sys.platform == "linux" and 0 in os.getresuid()
 
 
 @contextlib.contextmanager
 def as_owner(folder: Path) -> Iterator[None]:
-    """Let root run the block as the user who owns ``folder``, or else the folder in which it will be made.
+    """If the process is root, run the block as the owner of ``folder``, or of its nearest existing parent.
 
-    That user can put links into the folder, and paths into its settings, which would lead root anywhere.
-    Programs that the block starts cannot become root again. Root stays root if its own folders above, such as
-    /root, keep the owner out.
+    That user could put links into the folder, and paths into its settings, that make root access any file.
+    Programs that the block starts cannot become root again. The process stays root if a root-owned parent
+    folder, such as /root, denies the owner access.
     """
     user, group = _controlling_ids(folder.absolute()) if is_root() else (0, 0)
     with _as_user(user, group) if user else contextlib.nullcontext():
@@ -216,13 +217,14 @@ def as_owner(folder: Path) -> Iterator[None]:
 
 @contextlib.contextmanager
 def as_caller() -> Iterator[None]:
-    """Be root again inside `as_owner`, to read a secret that the folder's owner must not read."""
+    """Switch back to root inside `as_owner`, to read a secret that the folder's owner must not read."""
     with _as_user(0, 0) if has_root_rights() and not is_root() else contextlib.nullcontext():
         yield
 
 
 def give_up_root() -> None:
-    """Make the change of `as_owner` final, so that an intruder into this process cannot become root."""
+    """Drop root permanently inside `as_owner`, so that an attacker who takes over this process cannot regain
+    it."""
     if sys.platform == "linux":
         os.setresuid(*[os.geteuid()] * 3)
 
@@ -318,7 +320,8 @@ def unmounted_above(path: Path) -> Path | None:
 
 
 def cloud_folder_of(path: Path) -> Path | None:
-    """Return the folder at or above ``path`` that a known cloud service copies; None if there is none."""
+    """Return the folder at or above ``path`` that a known cloud service synchronises; None if
+    there is none."""
     named = {Path(os.environ[name]).resolve() for name in _CLOUD_VARIABLES if os.environ.get(name)}
     above = (path.resolve(), *path.resolve().parents)
     return next((folder for folder in above if folder in named or _CLOUD.fullmatch(folder.name)), None)

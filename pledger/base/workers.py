@@ -39,7 +39,6 @@ CHUNK = 32
 
 @cache
 def _threads() -> ThreadPoolExecutor:
-    """Return the pool of threads, which is created at the first call."""
     return ThreadPoolExecutor(CORES, thread_name_prefix="verify")
 
 
@@ -52,7 +51,7 @@ def verify_many(batch: Sequence[crypto.SignedMessage]) -> list[bool]:
 
 
 def judge_soon(leaves: Sequence[bytes]) -> Judge:
-    """Start judging the leaves of a bundle in a thread; return a function that waits for the result."""
+    """Start checking the leaves of a bundle in a thread; return a function that waits for the result."""
     return _threads().submit(judge_plain_leaves, leaves).result
 
 

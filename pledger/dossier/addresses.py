@@ -103,5 +103,4 @@ class StoreSource:
         return self._sizes
 
     def _read_error(self, error: Exception) -> MissingData:
-        """Return the error for a file system that cannot be read."""
         return MissingData("{address} cannot be read: {reason}", self._address, error)

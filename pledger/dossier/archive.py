@@ -194,12 +194,10 @@ def _roster_members(source: Source) -> Iterator[tuple[str, bytes]]:
 
 
 def _read(source: Source, path: RosterPath | LogPath) -> bytes | None:
-    """Return the content of a file, or None if ``source`` does not have the file."""
     return source.read(format_tree_path(path), bytes_max=layout.bytes_max(path))
 
 
 def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
-    """Return the content of a file; raise `MissingData` if ``source`` does not have the file."""
     data = _read(source, path)
     if data is None:
         raise MissingData("{path} is missing", format_tree_path(path))
@@ -207,5 +205,4 @@ def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
 
 
 def _member(source: Source, path: RosterPath | LogPath) -> tuple[str, bytes]:
-    """Return path and content of a file; raise `MissingData` if ``source`` does not have the file."""
     return format_tree_path(path), _read_required(source, path)

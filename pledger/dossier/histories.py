@@ -1,4 +1,4 @@
-"""Compares the histories of a log that several static trees hold, by their checkpoints and hash tiles."""
+"""Compares the histories of a log in different copies of a ledger, using their checkpoints and hash tiles."""
 
 from __future__ import annotations
 
@@ -71,7 +71,8 @@ class PublishedBranch:
         return self.has_state(other.checkpoint.size, other.checkpoint.root)
 
     def has_state(self, size: int, root: bytes) -> bool:
-        """Return whether the first ``size`` leaves have this root. The full size costs no read."""
+        """Return whether the first ``size`` leaves have this root. No tiles are read if ``size`` is the whole
+        branch."""
         end = self.checkpoint
         if size >= end.size or not size:
             return not size or (size, root) == (end.size, end.root)
@@ -144,7 +145,7 @@ def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationE
 
 
 def left_behind(branch: PublishedBranch) -> VerificationError:
-    """Return the error for a branch that a tree lacks although it has a later era."""
+    """Return the error for a branch whose entries are missing from a source that already has a later era."""
     return VerificationError(
         "the log {origin} had {size} entries with root hash {root}, but a later era has dropped some of them",
         branch.checkpoint.origin,

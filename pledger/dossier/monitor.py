@@ -1,7 +1,7 @@
-"""Watches a ledger from outside: keeps a copy, asks several nodes, and reports news and faults.
+"""Monitors a ledger from outside: keeps a copy, asks several nodes, and reports changes and faults.
 
-A monitor has no key and trusts no node. The monitor relies on memory: the copy never loses a signed
-checkpoint (`pledger.dossier.publishing`), so even all agencies together cannot replace a history unseen.
+A monitor has no key and trusts no node. Its copy never loses a signed checkpoint
+(`pledger.dossier.publishing`), so even all agencies together cannot replace a history without being noticed.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
 """Function that opens the files of the node at an address."""
 
 NODES_MAX = 5
-"""Most agencies whose nodes a round asks, beside the invitation's node. They are chosen by chance."""
+"""Most agencies whose nodes a round asks, in addition to the invitation's node. They are chosen at random."""
 NODE_BYTES_MAX, NODE_SECONDS_MAX = 256 * 1024 * 1024, 600
 """Most that a round spends on each of these nodes. They only add what the invitation's node lacks."""
 LOCK_FILE = "watch.lock"
@@ -45,7 +45,7 @@ _FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """Something that a round has found. An alarm is a proof of wrongdoing; a doubt may pass by itself."""
+    """A finding of the monitor. An alarm is proof of wrongdoing; a doubt may be a temporary problem."""
 
     weight: Weight
     code: str
@@ -61,13 +61,13 @@ class Round:
     observations: list[Observation] = field(default_factory=list)
     asked: set[str] = field(default_factory=set)
     unanswered: dict[str, str] = field(default_factory=dict)
-    """Addresses without an answer, each with the text that says so."""
+    """The addresses that did not answer, each with its error message."""
     answered: set[str] = field(default_factory=set)
-    """Addresses of the nodes whose files were taken."""
+    """Addresses of the nodes whose files were downloaded."""
     confirmed: set[LogPath] = field(default_factory=set)
     """The copy's checkpoints whose leaves a node has shown in full."""
     rewrites: list[tuple[LogPath, str]] = field(default_factory=list)
-    """The copy's checkpoints that a node has given up, each with the text that says so."""
+    """The copy's checkpoints that a node's log no longer contains, each with its error message."""
     rosters: int = 0
     """Most roster versions that a node has shown."""
     entries: int = 0
@@ -136,7 +136,8 @@ class Monitor:
         return rosters, self._copy.verify(rosters, known)
 
     def _ask(self, urls: Sequence[str], found: Round) -> None:
-        """Take the files of a node at the first of its addresses that answers, unless that was done."""
+        """Download a node's files from the first of its addresses that answers, unless this round has done
+        so."""
         for url in urls:
             if url not in found.asked:
                 try:
@@ -164,7 +165,10 @@ class Monitor:
         found.rosters = max(found.rosters, result.rosters)
 
     def _losses(self, rosters: Sequence[Roster], found: Round) -> Iterator[Observation]:
-        """Yield what the ledger has given up. An alarm about a file lasts until a person moves the file."""
+        """Yield a finding for each rewritten log, removed entry, and conflicting or missing roster.
+
+        An alarm about a file is repeated until a person moves the file away.
+        """
         for checkpoint, text in found.rewrites:
             if checkpoint not in found.confirmed:  # else one node lags, and the verifier judges the branches
                 yield Observation("alarm", "rewrite", text)
@@ -184,7 +188,8 @@ class Monitor:
     def _stalled_logs(
         self, verified: Verified, roster: Roster, found: Round, hour: int
     ) -> Iterator[Observation]:
-        """Yield the logs of which no node has what the copy has, and the logs without a recent entry."""
+        """Yield a finding for each log that is shorter on all nodes than in the copy, or has no
+        recent entry."""
         for agency, log in verified.logs.items():
             if agency not in roster.agencies:
                 continue
@@ -218,7 +223,6 @@ def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:
 
 
 def _moved_agencies(before: Verified, after: Verified) -> dict[str, tuple[str, ...]]:
-    """Return the new addresses of the agencies whose cards have changed them."""
     return {
         agency: log.urls
         for agency, log in after.logs.items()
@@ -227,7 +231,7 @@ def _moved_agencies(before: Verified, after: Verified) -> dict[str, tuple[str, .
 
 
 def _silent_nodes(found: Round, verified: Verified) -> Iterator[Observation]:
-    """Yield a doubt for each address without an answer, unless an agency has left it and none uses it."""
+    """Yield a doubt for each address that did not answer, except former addresses that no agency uses now."""
     logs = verified.logs.values()
     left = {url for log in logs for url in log.former_urls} - {
         url.rstrip("/") for log in logs for url in log.urls

@@ -1,4 +1,4 @@
-"""Reads the file that names outside witnesses, for a node and for an auditor."""
+"""Reads the policy file that lists external witnesses, for a node or an auditor."""
 
 from __future__ import annotations
 

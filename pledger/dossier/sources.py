@@ -147,7 +147,8 @@ class HttpSource:
 
 
 class LimitedSource:
-    """A source that somebody else has chosen, and that must neither fill the disk nor answer for ever."""
+    """Limits the bytes and the time spent on an untrusted source, so that it cannot fill the disk or stall a
+    run."""
 
     def __init__(self, source: Source, *, bytes_max: int, seconds_max: float) -> None:
         self._source = source

@@ -44,13 +44,13 @@ COPY, VERIFIED_FILE, ENTRIES, REMOVED = "copy", "verified.json", "entries", "rem
 ID_BYTES = 16
 """Bytes of an entry id that are kept. Two entries that agree in them only cause a whole verification."""
 _NO_ID = bytes(ID_BYTES)
-"""Stands for a leaf that a repair may drop (`ledger.verify.since.lasting_ids`)."""
+"""Placeholder for the id of a leaf that a repair may drop (`ledger.verify.since.lasting_ids`)."""
 FILE_BYTES_MAX = 1 << 32
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VerifiedLog:
-    """The end of an agency's log in the copy."""
+    """The verified state at the end of an agency's log in the copy."""
 
     branch: str
     bookmark: Bookmark
@@ -58,7 +58,7 @@ class VerifiedLog:
     urls: tuple[str, ...]
     """The addresses on the agency's card."""
     former_urls: tuple[str, ...] = ()
-    """The addresses on earlier cards that the agency has left for ``urls``, without a final slash."""
+    """The addresses on the agency's earlier cards that are no longer in ``urls``, without a final slash."""
 
     @property
     def path(self) -> LogPath:
@@ -71,7 +71,7 @@ class Verified:
     """The result of the last verification. Texts are packed (`ledger.sentence.pack`)."""
 
     program: str
-    """The version of the program. A later version may understand more."""
+    """The version of the program that verified the copy. A later version may reach a different verdict."""
     rosters: int
     sizes: dict[str, int]
     """What was verified: each checkpoint's size, the number of files of evidence, and 1 for each signer."""
@@ -162,7 +162,7 @@ class VerifiedCopy:
     def _verify_new(
         self, rosters: Sequence[Roster], last: Verified, sizes: dict[str, int]
     ) -> Verified | None:
-        """Return the result if the logs have only grown, by valid leaves; None if in doubt."""
+        """Verify only the new leaves, and return the result; None if the whole copy must be verified."""
         changed = {name for name, _ in sizes.items() ^ last.sizes.items()}
         grown = {agency: log for agency, log in last.logs.items() if format_tree_path(log.path) in changed}
         if last.problems or last.rosters != len(rosters) or len(grown) < len(changed):
@@ -237,7 +237,8 @@ def _verified_log(branch: str, state: ChainState, counts: LogCounts) -> Verified
 
 
 def _signers(branch: PublishedBranch) -> Iterator[str]:
-    """Yield name and key id of each line on a branch's notes. A new key can give away a missing era."""
+    """Yield the name and key id of each signature on a branch's checkpoints. A new key can reveal a missing
+    era."""
     for note in (branch.note, *map(branch.read, COSIGNED_FILES)):
         with suppress(Malformed):
             yield from (f"{line.name}+{line.key_id.hex()}" for line in parse_note(note or b"").lines)
@@ -253,6 +254,6 @@ def _split(ids: bytes) -> Iterator[bytes]:
 
 
 def _has_repeats(known: bytes, new_ids: Sequence[bytes]) -> bool:
-    """Return whether a new id stands twice, or among the joined ids in ``known``."""
+    """Return whether a new id occurs twice, or is already among the concatenated ids in ``known``."""
     distinct = set(new_ids)
     return len(distinct) < len(new_ids) or not distinct.isdisjoint(_split(known))

@@ -124,7 +124,6 @@ def _find_directory(stream: BinaryIO) -> tuple[int, int, int]:
 
 
 def _read_entry(stream: BinaryIO) -> Member:
-    """Return the next file that the directory describes."""
     flags, method, packed, size, *lengths, offset = _read_record(stream, stream.tell(), b"PK\1\2", _ENTRY)
     name, extra, _ = (stream.read(length) for length in lengths)
     wide = b""

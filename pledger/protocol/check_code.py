@@ -9,7 +9,7 @@ from ledger.errors import Malformed
 
 ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 CODE_CHARS = 20
-"""Five bits each. Nobody can make other data with the same 100 bits of a hash."""
+"""Characters in a code, five bits each. Nobody can find other data whose hash has the same 100 bits."""
 CODE_BYTES = 13
 """The bytes that `format_code` needs."""
 _GROUP_CHARS = 4

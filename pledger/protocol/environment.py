@@ -67,8 +67,8 @@ class Environment(Protocol):
 async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> Result:
     """Run a procedure against a node; return the procedure's result, or raise the procedure's error.
 
-    An answer that did not come from the node counts as no answer: `check_sender` recognises such answers.
-    So does an answer that causes an unforeseen exception, in the transport or in the procedure.
+    Two kinds of answers raise `Unreachable`: those that did not come from the node (see `check_sender`), and
+    those that cause an unexpected exception in the transport or in the procedure.
     """
     request = None
     try:
@@ -93,10 +93,9 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
 
 
 class CancelSwitch:
-    """A switch that clients share. After `cancel` their requests fail at once."""
+    """Lets one thread cancel the HTTP requests of another. After `cancel`, all requests fail at once."""
 
     def __init__(self) -> None:
-        """Create a switch that lets requests run until `cancel` is called."""
         self.is_cancelled = False
         self._changing = Lock()
         self._stop: Callable[[], object] | None = None

@@ -47,7 +47,8 @@ VERSION_MAX = 10**6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadRow:
-    """The head of a log on a node, with the sizes that are certified and that the node's witness cosigned."""
+    """A log's size and root hash on a node, with the certified size and the size that this node
+    has cosigned."""
 
     agency: str
     era: int
@@ -83,7 +84,8 @@ RosterName = tuple[int, bytes]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadList:
-    """An answer with the heads of a node: all rows, or only the rows that changed (``is_whole`` is false)."""
+    """A node's list of its logs with their sizes and roots: all rows, or only the changed rows (``is_whole``
+    is false)."""
 
     ledger_id: bytes
     now_s: int
@@ -202,7 +204,8 @@ def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
 
 
 class HeadListHistory:
-    """Keeps the present and the last heads of a node, to answer clients with changes only."""
+    """Keeps the current and recent versions of a node's list of logs, so that clients can be sent only the
+    changes."""
 
     def __init__(self, ledger_id: bytes) -> None:
         self._ledger_id = ledger_id
@@ -281,7 +284,6 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
 
 
 def _parse_row(row: _WireRow) -> HeadRow:
-    """Return a row of an answer; raise `Malformed` for an invalid name or root."""
     if len(row.root) != (HASH_BYTES if row.size else 0):
         raise Malformed(
             "invalid row in the node's list of logs: expected [agency, era, size, root, certified size, "

@@ -1,13 +1,13 @@
-"""Invitations: one line that says where a ledger is, and which ledger is meant.
+"""Invitations: one line with the address of a node and the identity of its ledger.
 
 ::
 
     invitation = URL "#" base32(ledger id, hash of the newest roster, unit, first 2 bytes of their SHA-256)
     unit       = nothing | byte 0 and the code of a school | byte 1 and the code of an issuer
 
-An invitation is no secret and gives no rights, but it must come by a trusted way. The ledger id alone is not
-enough: the keys of the first roster can sign a second version 2 for ever. So a reader refuses every chain of
-rosters that lacks the roster of the invitation.
+An invitation is not secret and gives no rights, but it must come through a trusted channel. The ledger id
+alone is not enough, because the keys of the first roster can sign a conflicting version 2 at any time. So a
+reader refuses every chain of rosters that does not contain the invitation's roster.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ OTHER_HISTORY = Sentence(
 
 _HASH_BYTES = 32
 _CHECKSUM_BYTES = 2
-"""Enough to tell a typing error from the invitation to another ledger."""
+"""Enough to distinguish a mistyped invitation from a valid invitation to another ledger."""
 _FORM = re.compile(r"(?P<url>https?://[A-Za-z0-9.:\[\]_/-]+)#(?P<letters>[a-zA-Z2-7]{106,256})")
 
 
@@ -57,14 +57,16 @@ class RosterFiles:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invitation:
-    """The address of a node, and the two hashes by which a reader checks all that the node says."""
+    """The address of a node, with the ledger id and the roster hash against which the node's data is
+    verified."""
 
     url: str
     ledger_id: bytes
     roster_hash: bytes
     """Hash of the roster version that was the newest when the invitation was made."""
     unit: str = ""
-    """Code of the school or issuer whose staff is invited. Release 0.1.0 reads only invitations without."""
+    """Code of the school or issuer whose staff are invited. Release 0.1.0 cannot read an invitation that has
+    this code."""
     is_issuer: bool = False
 
     def __str__(self) -> str:
@@ -86,9 +88,10 @@ class Invitation:
         return rosters
 
     def copy_rosters(self, source: Source) -> RosterFiles:
-        """Return the files of the versions that `read_rosters` accepts.
+        """Download and verify the roster files, as `read_rosters` does, and return them.
 
-        Store these files, and not a second download: a node could answer otherwise the second time.
+        Store these files instead of downloading them again: a node could send different files the second
+        time.
         """
         files = {}
         for roster in self.read_rosters(source):

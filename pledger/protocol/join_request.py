@@ -1,4 +1,4 @@
-"""Requests to join a ledger, and the procedures by which they and the votes on them travel.
+"""Requests to join a ledger, and the procedures that send and fetch these requests and the votes on them.
 
 ::
 
@@ -6,9 +6,9 @@
     body      = canonical [ledger id, hash of the newest roster, last day, key, applicant]
     applicant = ["staff", agency, unit, 0 or 1 (an issuer)] | ["agency", id, title, url] | ["recovery"]
 
-The applicant leaves the request at a node, and reads its check code to the person who admits. The code finds
-the request, and proves it: the node is only a letter box, and a request gives no rights. The roster hash
-shows that the applicant's invitation was true.
+The applicant uploads the request to a node, and reads its check code aloud to the person who admits
+applicants. The code both identifies and authenticates the request: the node only stores it, and a request
+gives no rights. The roster hash shows that the applicant's invitation was genuine.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ VOTES_PATH = "/v1/votes"
 JOIN_BYTES_MAX = 1200
 """Longest request: the longest title and address take some 800 bytes."""
 JOIN_DAYS = 14
-"""Days for which a request holds. Several agencies have to fetch their root keys from their safes."""
+"""Days for which a request is valid. Several agencies have to fetch their root keys from their safes."""
 LABEL = b"pledger/join/v1\n"
 _RECOVERY_LABEL = b"pledger/recovery/v1\n"
 
@@ -72,7 +72,7 @@ class JoinRequest:
     ledger_id: bytes
     roster_hash: bytes
     last_day: int
-    """Last day on which the request holds, since 1970."""
+    """Last day on which the request is valid, since 1970."""
     key: bytes
     applicant: Applicant
 
@@ -88,7 +88,8 @@ class JoinRequest:
         return format_code(hashlib.sha256(LABEL + self.raw).digest())
 
     def check_current(self, rosters: Sequence[Roster], today: int) -> None:
-        """Raise `VerificationError` unless the request is for this chain of rosters, and holds ``today``."""
+        """Raise `VerificationError` unless the request is for this chain of rosters, and is valid
+        ``today``."""
         if self.ledger_id != rosters[0].hash or all(one.hash != self.roster_hash for one in rosters):
             raise VerificationError(
                 "the request to join was made with an invitation to another ledger, or to a conflicting "
@@ -134,7 +135,7 @@ def parse_join_request(raw: bytes) -> JoinRequest:
 
 
 def post_join_request(request: JoinRequest) -> Procedure[None]:
-    """Leave a request at a node. Leaving it again does no harm."""
+    """Upload a request to join to a node. Repeating this is harmless."""
     check_answer((yield Request(method="POST", path=JOIN_PATH, body=request.raw, media_type=TEXT)))
 
 

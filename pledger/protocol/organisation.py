@@ -1,4 +1,5 @@
-"""Defines how a node names a school or a club to families, to readers of links, and to its own staff."""
+"""Defines the name and contact details of a school or club, as a node shows them to families, outsiders and
+staff."""
 
 from __future__ import annotations
 
@@ -10,7 +11,7 @@ class Organisation:
     """A school or issuer, as named by the agency's registrar. Fields unknown to the node are empty."""
 
     id: str = ""
-    """The code. It tells which records belong together, and is never shown to a family or an outsider."""
+    """The organisation's code. It groups records, and is never shown to a family or an outsider."""
     title: str = ""
     town: str = ""
     telephone: str = ""

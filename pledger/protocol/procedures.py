@@ -127,7 +127,7 @@ def fetch_cards() -> Procedure[tuple[bytes, bool]]:
 
 
 def post_card(card_entries: bytes) -> Procedure[None]:
-    """Offer a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
+    """Send a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
     check_answer((yield Request(method="POST", path=CARD_PATH, body=card_entries, media_type=TEXT)))
 
 
@@ -270,7 +270,6 @@ class MissingTile(Exception):
     """Says which tile a proof needs next. `fetch_consistency` fetches the tile and tries again."""
 
     def __init__(self, tile: Tile) -> None:
-        """Name the tile of hashes that must be fetched."""
         super().__init__(tile)
         self.tile = tile
 
@@ -281,7 +280,6 @@ class FetchedTiles:
     level_bits = LEVEL_BITS
 
     def __init__(self, size: int) -> None:
-        """Begin without tiles, for a Merkle tree of ``size`` leaves."""
         self._size = size
         self._tiles: dict[Tile, list[bytes]] = {}
 

@@ -52,7 +52,7 @@ _Field: TypeAlias = Literal[
 
 
 class Content(ListForm, frozen=True):
-    """What a family seals to the desk."""
+    """The content of a family's proposal, which is encrypted for the clerk who receives proposals."""
 
     slip: _SlipId
     """The sender's slip, so that nobody can pass a proposal off as another family's."""
@@ -62,7 +62,7 @@ class Content(ListForm, frozen=True):
 
 
 class Propose(MapForm, frozen=True):
-    """The arguments of ``propose``."""
+    """The arguments of ``propose``, by which a family sends an achievement to its school."""
 
     desk: Hash
     note: Annotated[bytes, bounded(SEALED_BYTES, SEALED_BYTES)]
@@ -70,32 +70,33 @@ class Propose(MapForm, frozen=True):
 
 
 class NamedProposal(MapForm, frozen=True):
-    """The arguments of ``take_back`` and ``proposal``."""
+    """The arguments of ``take_back`` and ``proposal``: the id of the proposal to cancel or to fetch."""
 
     proposal: _Id
 
 
 class NamedSchool(MapForm, frozen=True):
-    """The arguments of ``proposals``."""
+    """The arguments of ``proposals``, which lists a school's pending proposals."""
 
     school: str
 
 
 class DeskChange(NamedSchool, frozen=True):
-    """The arguments of ``desk``."""
+    """The arguments of ``desk``, by which a clerk starts or stops receiving a school's proposals."""
 
     is_open: Literal[0, 1]
 
 
 class Decision(NamedProposal, frozen=True):
-    """The arguments of ``answer``: either a reason or a record."""
+    """The arguments of ``answer``: the reason for declining a proposal, or the hash of the record made from
+    it."""
 
     reason: Reason | Literal[""]
     record: bytes
 
 
 class Mute(MapForm, frozen=True):
-    """The arguments of ``mute``."""
+    """The arguments of ``mute``, which blocks or unblocks proposals from one slip."""
 
     is_muted: Literal[0, 1]
     pseudonym: Hash
@@ -103,7 +104,7 @@ class Mute(MapForm, frozen=True):
 
 
 class ListedProposal(NamedProposal, frozen=True):
-    """What the node knows of a proposal that waits."""
+    """The unencrypted details of a pending proposal: the pupil, the sender's slip and the date."""
 
     pseudonym: Hash
     slip: _SlipId
@@ -113,18 +114,19 @@ class ListedProposal(NamedProposal, frozen=True):
 
 
 class SealedProposal(ListedProposal, frozen=True):
-    """The answer to ``proposal``."""
+    """A pending proposal with its encrypted content, as the node returns it for ``proposal``."""
 
     sealed: _Sealed
 
 
 class DeskReport(MapForm, frozen=True):
-    """The answer to ``proposals``. Only the desk is told ``waiting`` and ``muted``."""
+    """The answer to ``proposals``. Only the key that receives the proposals gets ``waiting`` and
+    ``muted``."""
 
     desk: bytes
     """The staff key that receives proposals; no bytes if the school takes none."""
     loss: bytes
-    """The id of the node's newest loss, which has closed all desks; no bytes if it had none."""
+    """The id of the node's most recent data loss, which closed all desks; empty if it has lost nothing."""
     count: Natural
     waiting: Annotated[tuple[ListedProposal, ...], bounded(0, SCHOOL_MAX)]
     muted: tuple[tuple[Hash, _SlipId], ...]

@@ -25,7 +25,7 @@ HELD_MAX = 16_384
 
 
 class LatestQuestion(MapForm, frozen=True):
-    """The arguments of ``latest``."""
+    """The arguments of ``latest``, which asks for the last entry of each of a school's keys."""
 
     school: str
 
@@ -39,13 +39,13 @@ class LatestEntry(ListForm, frozen=True):
 
 
 class Latest(MapForm, frozen=True):
-    """The answer to ``latest``."""
+    """The answer to ``latest``: the last entry of each of a school's keys."""
 
     entries: list[LatestEntry]
 
 
 class CopiesQuestion(MapForm, frozen=True):
-    """The arguments of ``copies``."""
+    """The arguments of ``copies``, which asks for a pupil's records except those already ``held``."""
 
     school: str
     pseudonym: Hash
@@ -53,7 +53,7 @@ class CopiesQuestion(MapForm, frozen=True):
 
 
 class Copies(MapForm, frozen=True):
-    """The answer to ``copies``."""
+    """The answer to ``copies``: the pupil's records that the asker does not have yet."""
 
     records: list[tuple[bytes, bytes, Hash, Hash]]
     """Owner part, shown part, id of the entry, and key of the entry's author; the oldest first."""
@@ -62,7 +62,8 @@ class Copies(MapForm, frozen=True):
 
 
 class RecordOrigin(MapForm, frozen=True):
-    """The answer to ``origin``. With the entry's receipt it proves all records of the entry."""
+    """The answer to ``origin``. Together with the receipt, it proves that authorised staff signed an entry's
+    records."""
 
     padding_seed: Hash
     hashes: Annotated[tuple[Hash, ...], bounded(1, RECORDS_MAX)]
@@ -80,13 +81,16 @@ def ask_latest(school: str, asker: Asker) -> Procedure[list[LatestEntry]]:
 
 
 def ask_copies(school: str, pseudonym: bytes, held: Iterable[bytes], asker: Asker) -> Procedure[Copies]:
-    """Fetch a pupil's unchecked records, except those with the hashes ``held``. The family learns of it."""
+    """Fetch a pupil's records, except those with the hashes ``held``. The caller must verify them.
+
+    The family can see that the records were read.
+    """
     arguments = {"school": school, "pseudonym": pseudonym, "held": sorted(held)}
     return codec.typed(Copies, (yield from ask_staff("copies", arguments, asker)), "copies")
 
 
 def ask_origin(record_hash: bytes, asker: Asker) -> Procedure[RecordOrigin]:
-    """Fetch the unchecked proof that a member of staff has signed a record."""
+    """Fetch the proof that a member of staff has signed a record. The caller must verify it."""
     return codec.typed(
         RecordOrigin, (yield from ask_staff("origin", {"record": record_hash}, asker)), "origin"
     )

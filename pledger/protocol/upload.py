@@ -1,9 +1,8 @@
-"""Lets only authors send large bodies: a header shows a key that may write here, before the body is read.
+"""Restricts large uploads to authorised keys: a signed header identifies the key before the body is read.
 
 ::
 
     Pledger-Author: <public key, hex> <SHA-256 of the body, hex> <base64 of the signature>
-
     signed: pledger/body/v1 LF <ledger id, hex> LF <agency> LF <SHA-256 of the body, hex> LF
 
 A node reads only small bodies from strangers, so strangers cannot fill its memory with endless bodies. An
@@ -84,5 +83,4 @@ def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBo
 
 
 def _message(ledger_id: bytes, agency: str, digest: str) -> bytes:
-    """Build the bytes that an author signs for a large upload: ledger, agency and the body's hash."""
     return f"pledger/body/v1\n{ledger_id.hex()}\n{agency}\n{digest}\n".encode()

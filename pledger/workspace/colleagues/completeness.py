@@ -1,8 +1,8 @@
-"""Finds out whether the records came along with a class register from a colleague or a backup.
+"""Finds out whether the pupils in a class register from a colleague or a backup came with all their records.
 
-They did not if the colleague may read less than this key, or if the node knows a later entry than any here.
-Finding that out reads no record, and is done once for each giver. So an ordinary colleague never reads at the
-node, and an idle office asks nothing.
+Records are missing if the colleague may read less than this key, or if the node has a later entry than any
+here. This check reads no records, and runs once for each colleague or backup. So an ordinary colleague never
+reads records at the node, and an idle office sends no requests.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def note_register_from(session: Session, giver: bytes, pseudonyms: Iterable[byte
 
 
 def queue_pupils(session: Session, pseudonyms: Iterable[bytes]) -> None:
-    """Have the records of some pupils fetched, also of those for whom that has failed before."""
+    """Queue some pupils' records for download, even if an earlier download has failed."""
     missing, pupils = MISSING.read(session.store), _fetchable(session, pseudonyms)
     MISSING.write(
         session.store, replace(missing, queued=missing.queued | pupils, failed=missing.failed - pupils)
@@ -41,7 +41,7 @@ def queue_pupils(session: Session, pseudonyms: Iterable[bytes]) -> None:
 
 
 def compare_with_node(session: Session) -> None:
-    """Queue the unchecked pupils if records are missing, and otherwise forget them.
+    """Check whether records of newly received pupils are missing, and if so queue these pupils for download.
 
     Without rights nothing changes. Raises as `Session.ask` does.
     """

@@ -43,12 +43,13 @@ _KEY_DOMAIN = b"pledger/greeting-key/v1\x00"
 _GREETING, _ANSWER = ".greeting", ".answer"
 
 Stage: TypeAlias = Literal["", "waiting", "added", "expired", "contested"]
-"""How far the own check code has come; "" if there is none, or if it ended long ago."""
+"""The status of this workspace's own check code; "" if there is none, or if it expired long ago."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Terms:
-    """What a member of staff has chosen for a colleague."""
+    """The settings for a colleague: the name, the last day of the exchange, and whether only names are
+    shared."""
 
     name: str
     until: str = ""
@@ -69,7 +70,7 @@ class OwnCode:
     """The key whose greeting was accepted."""
     answer: bytes = field(default=b"", repr=False)
     is_contested: bool = False
-    """Whether two different keys have greeted."""
+    """Whether two different keys have used the code, which makes it invalid."""
 
     @property
     def is_known_to_node(self) -> bool:
@@ -82,7 +83,7 @@ class OwnCode:
         return day_of(self.last_day)
 
     def stage(self, today: int) -> Stage:
-        """Return how far the code has come."""
+        """Return the status of the code on the day ``today``."""
         if self.is_contested:
             return "contested"
         if self.greeter:
@@ -92,13 +93,15 @@ class OwnCode:
         return "expired" if today <= self.last_day + JOIN_DAYS else ""
 
     def is_open(self, today: int) -> bool:
-        """Return whether greetings are still read."""
+        """Return whether colleagues can still use the code: it has not expired, and no second key has used
+        it."""
         return today <= self.last_day and not self.is_contested
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Greeting:
-    """A greeting from this workspace that has no answer yet."""
+    """An unanswered message in the shared folder, by which this workspace offers to add somebody as a
+    colleague."""
 
     code: str = field(repr=False)
     terms: Terms
@@ -114,7 +117,7 @@ class _GreetingContent(MapForm, frozen=True):
 
 
 def code_of_request(request: JoinRequest) -> OwnCode:
-    """Return the code that the registrar hears, as a code for a colleague."""
+    """Return the check code of a request to join, for use with a colleague as well as with the registrar."""
     return OwnCode(code=request.check_code, proof=request.raw, last_day=request.last_day)
 
 
@@ -191,7 +194,8 @@ def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | N
 
 
 def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeting]) -> None:
-    """Keep the greetings that have not expired in the folder. Delete this key's others, and their answers."""
+    """Write the unexpired greetings into the shared folder. Delete this key's other greetings, and their
+    answers."""
     own_key, today = session.signer.public_key, day_number(session.now().date())
     wanted = {
         _path(folder, greeting.code, own_key, _GREETING): greeting.data
@@ -210,9 +214,11 @@ def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeti
 
 
 def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collection[bytes]) -> OwnCode:
-    """Return the code with its greeter, or as contested. ``staff`` are the keys with rights at the school.
+    """Look for greetings that use the code; return the code with the sender's key, or as contested if there
+    are two.
 
-    The caller stores the result before `leave_answer`, so that a code never answers two keys.
+    ``staff`` are the keys with rights at the school. The caller stores the result before `leave_answer`, so
+    that a code is never answered for two keys.
     """
     greeters = {*_greeters(session, folder, own.code), *filter(None, [own.greeter])}
     if len(greeters) > 1:

@@ -33,13 +33,13 @@ class ReadingRights:
     key: bytes
     scopes: tuple[Scope, ...]
     written_here: frozenset[str]
-    """The kinds that the own key may write."""
+    """The kinds of records that this workspace's key may write."""
     record_schema: RecordSchema
     index: RecordIndex
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Each role with each of its kinds, sorted. A renewal leaves them as they are."""
+        """The rights as sorted ``role:kind`` strings. Renewing a grant does not change them."""
         return tuple(sorted({f"{scope.role}:{kind}" for scope in self.scopes for kind in scope.kinds}))
 
     @property

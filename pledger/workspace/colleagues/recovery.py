@@ -56,14 +56,14 @@ class _ProvenEntry:
 
 @dataclass(slots=True, kw_only=True)
 class _Round:
-    """What a round has fetched and checked, but not stored yet."""
+    """The records that a download round has fetched and checked, but not stored yet."""
 
     session: Session
     entries: dict[bytes, _ProvenEntry] = field(default_factory=dict)
     records: dict[bytes, list[Record]] = field(default_factory=dict)
     """By the id of their entry."""
     hidden: dict[bytes, frozenset[bytes]] = field(default_factory=dict)
-    """For each pupil who is done, `Copies.hidden`."""
+    """For each pupil whose download is complete, the records that the node left out (`Copies.hidden`)."""
     failed: set[bytes] = field(default_factory=set)
 
     def fetch(self, pseudonym: bytes) -> None:

@@ -1,9 +1,9 @@
-"""Reads the proposals that wait at the school's desk, and signs or declines them.
+"""Reads the achievements that families have proposed to the school, and signs or declines them.
 
-Neither the family nor the node is trusted. The pupil is the one whom the node names, and never one whom the
-sealed content names. What is signed is made from a `ReceivedProposal`, which does not change after the clerk
-has seen it. A photo is the evidence for a single record, so no proposal can be recorded twice: neither after
-a crash, nor for another child.
+Neither the family nor the node is trusted. The pupil is taken from the node's answer, never from the
+encrypted content. The signed record is made from a `ReceivedProposal`, which does not change after the clerk
+has seen it. A photo can be the evidence for only one record, so no proposal can be recorded twice: neither
+after a crash, nor for another child.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class ReceivedProposal:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inbox:
-    """The oldest proposals that wait for this key, and the slips that it has muted."""
+    """The oldest pending proposals for this key, and the slips whose proposals are blocked."""
 
     proposals: Sequence[ReceivedProposal] = ()
     muted: Sequence[tuple[bytes, str]] = ()
@@ -89,7 +89,8 @@ class SignedProposal(NamedTuple):
 
     result: SubmitResult
     answer: Literal["told", "not_told", "gone"]
-    """``gone``: the proposal had stopped waiting while it was signed."""
+    """Whether the family was notified; ``gone`` if the proposal was no longer pending after it had been
+    signed."""
 
 
 def fetch_inbox(session: Session) -> Inbox:
@@ -108,7 +109,7 @@ def _fetch(session: Session, proposal: bytes) -> SealedProposal | None:
 
 
 def _ask_about(session: Session, action: str, **arguments: Any) -> dict[str, Any] | None:
-    """Send a request about a proposal; return None if it no longer waits for this key."""
+    """Send a request about a proposal; return None if the proposal is no longer pending for this key."""
     try:
         return session.ask(partial(ask_staff, action, arguments))
     except ProblemAnswer as refusal:
@@ -193,7 +194,7 @@ def draft_proposal(
 
 
 def _check_can_sign(session: Session, received: ReceivedProposal) -> Pupil:
-    """Judge a proposal again by the records as they are now, and return its pupil."""
+    """Check again, against the current records, that a proposal can be signed; return its pupil."""
     now = _open(session, received.sent)
     if now.fault or now.pupil is None:
         raise Usage(now.fault)
@@ -253,6 +254,6 @@ def _answer(session: Session, received: ReceivedProposal, *, reason: str = "", r
 
 
 def set_muted(session: Session, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
-    """Decline all proposals of a slip from now on, or take them again."""
+    """Block all future proposals from a slip, or allow them again."""
     if _ask_about(session, "mute", pseudonym=pseudonym, slip=slip, is_muted=int(is_muted)) is None:
         raise Usage("this computer no longer receives the school's proposals, so nothing was changed")

@@ -64,7 +64,7 @@ def grouped(number: str) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AnsweredQuery:
-    """A query whose records were shown to staff here."""
+    """A note that staff on this computer have viewed records that a family shared from another agency."""
 
     agency: str
     """The agency whose node has shown the records."""
@@ -237,8 +237,6 @@ def _check_day(text: str) -> None:
 
 
 def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
-    """Send a query about a family's shared records to another agency's node, with this key's grants; return
-    the answer."""
     scopes = session.ask(ask_scopes)
     if not scopes:
         raise Usage("your key has no rights at your agency: ask your registrar")

@@ -161,7 +161,7 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
 
 
 def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
-    """Remove ``numbers`` from the workspace's list of families' access slips that are not printed yet."""
+    """Remove ``numbers`` from the workspace's list of slips that are not printed yet."""
     UNPRINTED.write(session.store, UNPRINTED.read(session.store).difference(numbers))
 
 

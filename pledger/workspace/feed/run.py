@@ -47,7 +47,7 @@ from pledger.workspace.store.history import live_in
 from pledger.workspace.sync.session import Session
 
 CORRECTED_ONE_IN = 10
-"""A feed may correct one in so many live records without a person, within `COUNTED_MS`."""
+"""Without a person's confirmation, a feed may correct one in this many live records within `COUNTED_MS`."""
 COUNTED_MS = 30 * 24 * 3600 * 1000
 
 _LAST_ROWS = SealedTable("feed_rows", str, dict[bytes, bool])
@@ -56,7 +56,7 @@ already by a record from elsewhere."""
 _CORRECTED = SealedTable("feed_corrections", str, tuple[int, ...])
 """Name of a source to the time of each recent correction that no person has confirmed."""
 _LASTING: tuple[CaseReason, ...] = ("conflict", "withdrawn", "doubt")
-"""Cases that last as long as their row is unchanged. Only a person ends them."""
+"""The kinds of cases that stay open until their row changes or a person decides."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -255,9 +255,9 @@ class _Comparison:
         return self._before.get(case.key) or replace(case, since_ms=self._now_ms)
 
     def _missing(self) -> Iterator[FeedCase]:
-        """Yield a case for each record of the source that has no row.
+        """Yield a case for each record from this source whose row has disappeared.
 
-        A journal forgets past school years, and pupils who have left. Their records are not missed.
+        A journal drops past school years and pupils who have left, so their records are not reported.
         """
         drafts, tags = self._rows.drafts, self._session.outbox.tags
         facts = {tags.fact(draft.pseudonym, draft.identity) for draft in drafts}

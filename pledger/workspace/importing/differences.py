@@ -32,7 +32,7 @@ from pledger.workspace.sync.session import Session
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Difference:
-    """A row, and the record that says something else."""
+    """A row of a file, and the existing record whose values differ from it."""
 
     draft: Draft
     pupil: Pupil
@@ -68,7 +68,8 @@ class Difference:
 def hold_edited_rows(
     session: Session, drafts: Sequence[Draft], origins: Mapping[tuple[str, int | None], str]
 ) -> tuple[list[Draft], list[CellProblem]]:
-    """Return the drafts that may go on, and a problem for each row that would add a second record.
+    """Return the drafts that can be imported, and a problem for each edited row that would duplicate its
+    record.
 
     ``origins`` are those of `ReturnedDownload`.
     """

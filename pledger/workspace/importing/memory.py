@@ -1,7 +1,7 @@
-"""Remembers the mapping of each header that was imported. Nothing passes between files with other headers.
+"""Remembers the column mapping of each imported file, for later files with exactly the same headers.
 
-The memory is encrypted with the staff key, like the outbox. What release 0.1.0 has remembered is in
-another table, and is never read: it has answers that held for all files.
+The mappings are encrypted with the staff key, like the outbox. Those of release 0.1.0 are in another table,
+and are never read, because their answers applied to all files.
 """
 
 from __future__ import annotations

@@ -132,7 +132,6 @@ class Namesakes:
     """Finds pupils by name. Local ids and the order of the words make no difference."""
 
     def __init__(self, pupils: Iterable[Pupil]) -> None:
-        """Index the pupils by the words of their names."""
         self._called: dict[str, list[Pupil]] = {}
         for pupil in pupils:
             self.add(pupil)
@@ -227,14 +226,14 @@ _TEXT = re.compile(rf"[^\x00-\x1f\x7f]{{1,{TEXT_MAX}}}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Movement:
-    """The facts about a pupil in a live record. For other facts the movement before is valid."""
+    """The facts about a pupil in one live record, such as an enrolment. Earlier movements supply the other
+    facts."""
 
     record: bytes
     """Hash of the enrolment, transfer or alias."""
     facts: Mapping[MovementFact, str]
 
     def __post_init__(self) -> None:
-        """Raise `Malformed` unless each fact is a single line of limited length."""
         for name, text in self.facts.items():
             if text:
                 _check_text(name, text)
@@ -268,7 +267,6 @@ class Pupil:
     """How often `returned_as` was set. It works like `number_version`."""
 
     def __post_init__(self) -> None:
-        """Raise `Malformed` for an invalid local id, name or pseudonym."""
         _check_text("local_id", self.local_id)
         _check_text("name", self.name)
         if self.second_number:
@@ -288,12 +286,14 @@ class Pupil:
         return replace(self, second_number=number, number_version=self.number_version + 1)
 
     def with_newer_number(self, other: Pupil) -> Pupil:
-        """Return a copy of the pupil with the newer second number of two lines. All computers agree."""
+        """Return a copy of the pupil with the newer of the two second numbers. Ties are broken alike on all
+        computers."""
         version, number = max((line.number_version, line.second_number) for line in (self, other))
         return replace(self, second_number=number, number_version=version)
 
     def with_newer_return(self, other: Pupil) -> Pupil:
-        """Return a copy of the pupil with the newer `returned_as` of two lines. All computers agree."""
+        """Return a copy of the pupil with the newer of the two `returned_as`. Ties are broken alike on all
+        computers."""
         version, pseudonym = max((line.return_version, line.returned_as) for line in (self, other))
         return replace(self, returned_as=pseudonym, return_version=version)
 
@@ -408,7 +408,6 @@ class Pupil:
         return self.class_name or level
 
     def _is_level(self, movement: Movement) -> bool:
-        """Return whether an enrolment has the pupil's present level."""
         return movement.facts["level"] == self.level
 
     def _fact(self, name: MovementFact) -> str:
@@ -452,7 +451,6 @@ class Change:
 
 
 def _check_text(what: str, text: str) -> None:
-    """Raise `Malformed` unless the text is a single line of limited length."""
     if not _TEXT.fullmatch(text):
         named = say_word("register", what)
         raise Malformed(

@@ -30,7 +30,7 @@ _FINAL_LEVELS = (4, 6, 9, 11, 12, 13)
 
 
 class Step(NamedTuple):
-    """What becomes of a pupil: a class in the new year, or else the way of leaving."""
+    """The planned change for a pupil in the new school year: the next class, or the way of leaving."""
 
     class_name: str = ""
     exit_type: str = ""
@@ -57,12 +57,13 @@ class Step(NamedTuple):
 
 
 def step_into(class_name: str, level: str, day: str = "") -> Step:
-    """Return the step into a class at a year of study."""
+    """Return the plan to move a pupil into a class with this year of study."""
     return Step(class_name, day=day, typed_level=level_to_type(class_name, level))
 
 
 def step_up(pupil: Pupil) -> Step:
-    """Propose the step of a pupil who moves up by one year. An empty step is left to a person."""
+    """Propose next year's class for a pupil who moves up. The step is empty if a person has to choose the
+    class."""
     class_name = next_class(pupil)
     return step_into(class_name, str(pupil.level_number + 1)) if class_name else Step()
 
@@ -104,7 +105,7 @@ class YearDraft:
     """Whether a person has looked through the proposed steps. Nothing is signed before."""
     steps: Mapping[bytes, Step] = field(default_factory=dict)
     enrolments: Mapping[bytes, bytes] = field(default_factory=dict)
-    """Hash of the enrolment from which each pupil's step leads on."""
+    """For each pupil, the hash of the enrolment that was current when the step was planned."""
     newcomers: tuple[ExpectedChild, ...] = ()
     unlisted: tuple[bytes, ...] = ()
     """Pupils whom the list of their new class lacks."""
@@ -128,13 +129,13 @@ class YearDraft:
         )
 
     def is_repeating(self, pupil: Pupil) -> bool:
-        """Return whether a pupil's step leads to the level of the old year again."""
+        """Return whether the draft has a pupil repeat the year of study."""
         level = self.steps.get(pupil.pseudonym, Step()).level
         is_same = level == pupil.level and pupil.level_number > 0  # pre-school lasts several years
         return is_same and not (self.has_begun(pupil) or self.is_admitted_for(pupil))
 
     def has_begun(self, pupil: Pupil) -> bool:
-        """Return whether a pupil's class in the class register is one of the new year."""
+        """Return whether a pupil is already enrolled in a class of the new school year."""
         return _enrolled_on(pupil) >= f"{self.year}-08-01"
 
     def is_admitted_for(self, pupil: Pupil) -> bool:
@@ -175,7 +176,8 @@ def write_draft(store: SealedStore, draft: YearDraft) -> None:
 
 
 def brought_up_to_date(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
-    """Return the draft with exactly the steps and newcomers that the class register still lacks."""
+    """Return the draft without the steps and newcomers that are done, and with a proposed step for each other
+    pupil."""
     here = [pupil for pupil in pupils if pupil.is_here]
     steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
     by_class = dict[tuple[str, str], list[Step]]()
@@ -216,7 +218,7 @@ def _has_open_step(draft: YearDraft, pupil: Pupil) -> bool:
 
 
 def _is_overtaken(draft: YearDraft, pupil: Pupil, step_now: Step | None) -> bool:
-    """Return whether the pupil will not get, or has not got, what the stored step says."""
+    """Return whether a pupil's stored step was replaced or dropped without having been carried out."""
     stored = draft.steps.get(pupil.pseudonym)
     if stored is None or stored == step_now:
         return False
@@ -258,7 +260,7 @@ def usual_step(steps: Iterable[Step]) -> Step:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Progress:
-    """How many pupils of a step can be signed today, and how many wait for a later day."""
+    """How many pupils' changes of one kind can be signed today, and how many must wait for a later day."""
 
     due: int
     later: int

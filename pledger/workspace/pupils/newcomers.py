@@ -108,7 +108,6 @@ def default_level(register: Register, class_name: str) -> str:
 
 
 def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[str, object]:
-    """Return the values of a child by the cells of a class list."""
     since, level = newcomer.since, newcomer.class_level
     level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
     optional = {"class_level": level_text, SECOND_NUMBER: newcomer.second_number}

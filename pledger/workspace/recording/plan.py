@@ -131,7 +131,7 @@ class ListPlan:
     doubts: tuple[CellProblem, ...]
     """The doubts that were confirmed. Their records will be signed."""
     skipped: tuple[CellProblem, ...]
-    """The records that are left out because a family had them erased, if they count as no problem."""
+    """The records that are left out because a family had them erased. Filled only with ``skips_erased``."""
     verdicts: Verdicts | None
     """The node's verdicts; None if the node was not asked, or did not answer."""
     waiting: int = 0
@@ -215,7 +215,7 @@ def make_judged_plan(
     confirmed: Collection[str] = (),
     skips_erased: bool = False,
 ) -> ListPlan:
-    """Return the same as `make_plan`, but raise `Unreachable` unless the node has judged the drafts."""
+    """Return the same as `make_plan`, but raise `Unreachable` unless the node has checked the drafts."""
     plan = make_plan(
         session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
     )

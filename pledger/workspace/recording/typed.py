@@ -24,7 +24,8 @@ class TypedList:
     """Pupils for whom the same record is in the ledger already."""
     problems: Sequence[tuple[Pupil, CellProblem]]
     doubts: Sequence[tuple[Pupil, CellProblem]]
-    """Without a new subject, which concerns no pupil and is confirmed before the marks are typed."""
+    """The warnings to confirm. A new subject is not among them, because it is confirmed before the marks are
+    typed."""
     is_checked: bool
     """Whether the node has judged the records."""
 

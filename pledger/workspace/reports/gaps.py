@@ -34,7 +34,7 @@ class Reason(Enum):
     """The school's records have not all reached this computer."""
     FAMILY_REQUEST = "family_request"
     UNPROVEN = "unproven"
-    """The node calls records destroyed, and has not shown why."""
+    """The node reports records as destroyed, but has given no proof that this was justified."""
     FORMER_SCHOOL = "former_school"
     EARLIER_STAY = "earlier_stay"
     """The pupil has left and come back, and the earlier stay has its own portfolio."""
@@ -52,7 +52,7 @@ class Gap:
     reason: Reason
     kinds: tuple[str, ...]
     is_of_period: bool = False
-    """Whether nothing is recorded only for the list's term or school year."""
+    """Whether "nothing recorded" applies only to the list's term or school year."""
 
 
 def achievement_kinds_of(record_schema: RecordSchema) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""Decides what an office offers. Its links, its buttons and its routes all ask here.
+"""Decides which tasks the office offers to a user. Its links, buttons and routes all use this module.
 
 The answer follows from the key's rights, by the rule that the node applies (`ledger.records.rights`), and
 from the sort of organisation, which follows from signed facts:

@@ -22,7 +22,8 @@ class Wishes:
 
 WISHES = SealedValue("wishes", Wishes)
 NEWS_FAILED_MS = SealedValue("news_failed", int)
-"""Since when (milliseconds since 1970) no news have arrived; 0 if the last news arrived."""
+"""Since when (milliseconds since 1970) families' requests could not be fetched; 0 if the last attempt
+succeeded."""
 
 
 def store_wishes(store: SealedStore, wishes: Wishes) -> int:
@@ -32,7 +33,10 @@ def store_wishes(store: SealedStore, wishes: Wishes) -> int:
 
 
 def note_news(store: SealedStore, failed_ms: int) -> None:
-    """Store that news failed at the time ``failed_ms``, unless they failed before; with 0, that they
-    arrived."""
+    """Store ``failed_ms`` as the time since which families' requests could not be fetched, unless one is
+    stored.
+
+    0 means that fetching has succeeded, and clears the time.
+    """
     if bool(failed_ms) != bool(NEWS_FAILED_MS.read(store)):
         NEWS_FAILED_MS.write(store, failed_ms)

@@ -14,7 +14,7 @@ from pledger.workspace.store.encrypted import SealedStore, SealedValue
 from pledger.workspace.store.hidden import HIDDEN
 
 _PREFIX_BYTES = 8
-"""Enough to tell a school's records apart. A clash would only name a file too many."""
+"""Enough to tell a school's records apart. A collision would only cause a needless warning about a file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

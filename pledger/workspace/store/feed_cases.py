@@ -1,8 +1,8 @@
-"""Stores the rows that a feed has left to a person, and the decisions of people about them.
+"""Stores the rows that a feed could not import by itself (cases), and people's decisions about them.
 
-A feed sends the lists to colleagues in their sealed files, and gets the decisions back in the same way.
-Nothing of this goes to a node. Each run replaces the list of the run's source, so a case ends by itself when
-the journal or the class register is mended.
+A feed sends the lists to colleagues in their encrypted files, and gets the decisions back in the same way.
+None of this goes to a node. Each run replaces the list of its source, so a case disappears automatically when
+the journal or the class register is corrected.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ CaseReason: TypeAlias = Literal["held", "conflict", "missing", "withdrawn", "dou
 - unclear: the row gives no valid record
 """
 Decision: TypeAlias = Literal["open", "follow", "leave"]
-"""``follow``: the ledger is to say what the source says. ``leave``: the ledger stays as it is."""
+"""``follow``: change the ledger to match the source. ``leave``: keep the ledger as it is."""
 CaseDecisions: TypeAlias = dict[str, Decision]
 """Decisions by `FeedCase.name`."""
 
@@ -56,7 +56,7 @@ class FeedCase:
     record: bytes = b""
     """Hash of the record that is missing in the source, or that the row differs from."""
     written: str = ""
-    """What the source has in place of a known pupil or a valid value."""
+    """The source's text that could not be matched to a pupil, or is not a valid value."""
     texts: tuple[str, ...] = ()
     """What is wrong, as `ledger.sentence.pack` stores it."""
     since_ms: Natural = 0
@@ -75,10 +75,8 @@ class FeedCase:
 
     @property
     def name(self) -> str:
-        """The name in forms and decisions.
-
-        The name covers the content, so a decision applies only as shown.
-        """
+        """The case's id in forms and decisions: a hash of its content, so a decision cannot apply to a
+        changed case."""
         return _digest([self.key, self.since_ms]).hex()
 
 

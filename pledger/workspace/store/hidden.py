@@ -28,7 +28,7 @@ Verdict: TypeAlias = Literal["unchecked", "unproven", "kept", "proven", "expired
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reported:
-    """A copy of a record that the node calls destroyed. Days count from 1970."""
+    """The local copy of a record that the node reports as destroyed. Days count from 1970."""
 
     pseudonym: bytes
     kind: str
@@ -80,18 +80,21 @@ class Erased:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ErasureNews:
-    """The node's word on what families have had hidden or erased. It explains gaps, and hides nothing."""
+    """The node's unverified list of what families have had hidden or erased. It is used only to
+    explain gaps."""
 
     groups: tuple[ErasedGroup, ...] = ()
     asked_about: bytes = b""
-    """Digest of all that the answer depends on, as far as this computer can tell."""
+    """Hash of the local data that the node's answer depends on. The request is repeated when it changes."""
 
 
 ERASURE_NEWS = SealedValue("erasure_news", ErasureNews)
 HIDDEN = SealedValue("hidden_records", HiddenRecords)
 SETTLED = SealedTable("settled_records", bytes, bool)
-"""Hash of a record that the node calls destroyed and that is not here, to whether it was destroyed here.
-Otherwise a colleague's entry came without the record."""
+"""The records that the node reports as destroyed and that this computer does not have, by hash.
+
+The value is True if the copy was destroyed here, and False if a colleague's entry came without the record.
+"""
 SHOWN_AGAIN = SealedTable("shown_again", bytes, int)
 """Record hash to the time (milliseconds since 1970) at which the node last showed the hidden record again."""
 PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...])
@@ -99,7 +102,8 @@ PROOFS = SealedTable("erasure_proofs", bytes, tuple[ErasureProof, ...])
 ERASED = SealedTable("erased", bytes, tuple[Erased, ...])
 """Pseudonym to what the family has had erased. The notes stay after the copies are destroyed."""
 SLIP_EVENTS = SealedTable("slip_events", bytes, tuple[SlipEvent, ...])
-"""Pseudonym to the further slips, ends of slips and undoing forms that staff signed here or at colleagues."""
+"""For each pseudonym: the additional slips, cancelled slips and cancelled requests that the school's staff
+signed."""
 
 
 def note_erased(store: SealedStore, records: Iterable[Record], day: int) -> None:

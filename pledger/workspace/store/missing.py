@@ -13,7 +13,7 @@ from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 
 BACKUP = b""
-"""Stands for a backup where a colleague's key is expected."""
+"""Placeholder that means "a backup" where a colleague's key is expected."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,8 +26,8 @@ class MissingRecords:
     """The keys of the colleagues from whom the ``unchecked`` pupils came, or `BACKUP`."""
     queued: frozenset[bytes] = frozenset()
     failed: frozenset[bytes] = frozenset()
-    """Pupils whose records the node refused or could not prove. They wait for a person, because each attempt
-    shows in the family's "Who looked"."""
+    """Pupils whose records the node refused or could not prove. They are retried only when a person asks,
+    because each attempt appears in the family's access log."""
     hidden: Mapping[bytes, frozenset[bytes]] = field(default_factory=dict)
     """For each pupil, the records that the node left out because a parent had asked to erase them."""
     is_node_too_old: bool = False
@@ -46,7 +46,8 @@ MISSING = SealedValue("missing_records", MissingRecords)
 NAMES_ONLY = SealedValue("names_only", frozenset[bytes])
 """The pupils whose names a colleague gave without their records, on purpose. These are never fetched."""
 NAMES_SAVED = SealedTable("names_saved", bytes, frozenset[bytes])
-"""A colleague's key, or `BACKUP`, to the pupils whose names were in a file for or from that key."""
+"""For each colleague's key, and for `BACKUP`: the pupils whose names that colleague or backup has a copy of.
+"""
 
 
 def note_names_saved(store: SealedStore, holder: bytes, pupils: Iterable[Pupil]) -> None:

@@ -165,14 +165,16 @@ class OutboxEntry:
 
 
 class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
-    """Entries that stand in the history that ends with ``leaf``. A log that has the leaf has them all."""
+    """The entries known to be in the log up to ``leaf``. Any log that contains this leaf contains
+    them all."""
 
     leaf: bytes = b""
     ids: frozenset[bytes] = frozenset()
 
 
 class CutOffEntries(ListForm, frozen=True, kw_only=True):
-    """Of so many ``accepted`` entries, those that stand behind the end of the log of an agency that left."""
+    """The entries after the cut-off of an agency that has left, cached with the count of ``accepted``
+    entries."""
 
     accepted: int = 0
     ids: frozenset[bytes] = frozenset()
@@ -233,7 +235,8 @@ class Outbox:
         return self._ids_where("stage = 'accepted'")
 
     def confirmed(self) -> ConfirmedEntries:
-        """Return what `note_confirmed` has stored."""
+        """Return the entries that the node was last seen to have in its log, as stored by
+        `note_confirmed`."""
         return _CONFIRMED.read(self._sealed)
 
     def note_confirmed(self, confirmed: ConfirmedEntries) -> None:
@@ -241,7 +244,7 @@ class Outbox:
         _CONFIRMED.refresh(self._sealed, confirmed)
 
     def cut_off(self, is_behind_end: Callable[[OutboxEntry], bool]) -> list[OutboxEntry]:
-        """Return the accepted entries behind the end of a closed log. All entries are read only once."""
+        """Return the accepted entries that come after the cut-off of a closed log. The result is cached."""
         accepted_ids, known = self.accepted_ids(), _CUT_OFF.read(self._sealed)
         if known.accepted != len(accepted_ids):
             ids = frozenset(stored.entry_id for stored in self.among(accepted_ids) if is_behind_end(stored))
@@ -328,10 +331,10 @@ class Outbox:
         return self._ids_where(f"{_ACCEPTED} AND (records > 0 OR erased = 0)")
 
     def forget(self, wrong: Sequence[bytes]) -> int:
-        """Delete the content of records and of the records that they had corrected; return the count.
+        """Delete the content of records and of their earlier versions; return the number of deleted records.
 
-        ``wrong`` are hashes of records that stood with the wrong pupil, or whose destruction is proven or
-        decided.
+        ``wrong`` are hashes of records that were entered for the wrong pupil, or whose destruction is proven
+        or decided.
         """
         doomed, names, found = set[bytes](), set(wrong), dict[bytes, OutboxEntry]()
         while names:
@@ -357,7 +360,8 @@ class Outbox:
         return entries if with_hidden else without_hidden(self._sealed, entries)
 
     def about(self, names: Iterable[str], *, with_hidden: bool = False) -> list[OutboxEntry]:
-        """Return the entries that have, or replace, some records; the oldest first, and perhaps some more.
+        """Return the entries that contain or replace some records, the oldest first. Unrelated entries may be
+        included.
 
         ``names`` are hex prefixes of record hashes or entry ids.
         """
@@ -491,7 +495,7 @@ class Outbox:
 
 
 def without_hidden(store: SealedStore, entries: Iterable[OutboxEntry]) -> list[OutboxEntry]:
-    """Return entries as pages, commands and colleagues get them. Storing them would destroy hidden
+    """Return copies of entries without their hidden records. Never store the copies: that would destroy the
     records."""
     hidden = HIDDEN.read(store).hashes()
     return [
@@ -556,7 +560,6 @@ def entry_named(path: Path, prefix: str) -> bytes:
 
 
 def _check_prefix(prefix: str) -> None:
-    """Raise `Usage` unless the digits are long enough to name a record or entry."""
     if len(prefix) < PREFIX_MIN or set(prefix) - set("0123456789abcdef"):
         raise Usage(
             "{prefix} must be the first {count} or more hex digits of a record or entry",
@@ -566,7 +569,6 @@ def _check_prefix(prefix: str) -> None:
 
 
 def _prefix_error(prefix: str, count: int) -> Usage:
-    """Return the error for digits that fit no record or entry, or more than one."""
     if count:
         error = Usage(
             "more than one record or entry in the outbox starts with {prefix}: type more digits", prefix
@@ -591,7 +593,8 @@ def accepted(
 
 
 def is_same_place(one: bytes, other: bytes) -> bool:
-    """Return whether two receipts show the same leaf at the same index. A leaf names all leaves before it."""
+    """Return whether two receipts have the same leaf at the same index, and therefore the same history before
+    it."""
     first, second = parse_proof(one), parse_proof(other)
     return (first.index, first.extra) == (second.index, second.extra)
 

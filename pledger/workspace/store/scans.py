@@ -24,7 +24,7 @@ _IS_NAMED = "EXISTS (SELECT 1 FROM index_rows WHERE topic = sealed_rows.name)"
 
 
 def scan_hash(data: bytes) -> str:
-    """Return the value by which a record names a file."""
+    """Return the hash by which a record refers to a scanned file."""
     return hashlib.sha256(data).hexdigest()
 
 
@@ -42,7 +42,7 @@ def scan_topic(tags: Tags, name: str) -> int:
 
 
 def delete_unnamed_scans(database: Database) -> None:
-    """Delete the scans that no record names any more, inside the caller's transaction."""
+    """Delete the scans that no record refers to any more, inside the caller's transaction."""
     database.execute(f"DELETE FROM sealed_rows WHERE kind = ? AND NOT {_IS_NAMED}", [_TABLE])
 
 
@@ -54,7 +54,7 @@ class Scans:
         self._tags = tags
 
     def keep(self, files: Iterable[bytes]) -> None:
-        """Store those of the ``files`` that a record names. Durable on return."""
+        """Store each of the ``files`` that a record refers to by its hash. Durable on return."""
         for data in files:
             topic = scan_topic(self._tags, scan_hash(data))
             with self._store.writing() as database:

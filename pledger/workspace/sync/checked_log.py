@@ -1,8 +1,8 @@
-"""Finds out who may write in an agency's log, and reads only the entries that are new since the last time.
+"""Finds out who may write in an agency's log, reading only the entries that are new since the last time.
 
-The file `BOOKMARK_FILE` keeps the last result. The short way from there can only accept: the same era, grown
-by valid entries, under a checkpoint that its key has signed. After anything else the whole log is checked, so
-the file never changes a result, and may be deleted at any time.
+The file `BOOKMARK_FILE` caches the last result. The cache is used only if the log is in the same era, has
+grown by valid entries, and has a validly signed checkpoint. In every other case the whole log is checked
+again. So the file never changes a result, and may be deleted at any time.
 """
 
 from __future__ import annotations
@@ -35,15 +35,17 @@ from pledger.workspace.store.folder import Target
 from pledger.workspace.sync.public_log import read_log
 
 BOOKMARK_FILE = "log.bookmark"
-"""In an agency's folder or a workspace: a checksum, and a `Bookmark`. All of it is public."""
+"""The file in an agency's folder or a workspace that contains a checksum and a `Bookmark`. It has no secrets.
+"""
 BOOKMARK_BYTES_MAX = 1 << 28
-"""Room for half a million grants."""
+"""Largest bookmark file: enough for half a million grants."""
 
 Warn = Callable[[str], None]
 
 
 def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
-    """Return the `checked_state` of the log at the target's address, with the bookmark in ``folder``."""
+    """Check the agency's log on its node with `checked_state`, keeping the bookmark in ``folder``; return the
+    state."""
     with HttpClient(target.url) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
@@ -99,7 +101,8 @@ def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
 def _continued(
     source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
 ) -> ChainState | None:
-    """Return the state after the leaves that follow ``state``; None if in doubt."""
+    """Check only the leaves after ``state``, and return the new state; None if the whole log must
+    be checked."""
     origin, card = state.origin, state.authority.card
     with suppress(Malformed, VerificationError):  # the whole check says what is wrong
         branch, next_era = read_branch(source, origin), replace(origin, era=origin.era + 1)
@@ -115,8 +118,10 @@ def _continued(
 
 
 def _may_repeat(leaf: JudgedLeaf, authority: Authority) -> bool:
-    """Return whether a leaf has a grant or revocation that is in force: only the whole check knows if the
-    entry is repeated."""
+    """Return whether a leaf contains a grant or revocation that is already in force.
+
+    Only a check of the whole log can tell whether such an entry is a replay.
+    """
     return any(
         record in (placed.grant for placed in authority.grants.get(record.key, ()))
         if isinstance(record, Grant)
@@ -126,7 +131,7 @@ def _may_repeat(leaf: JudgedLeaf, authority: Authority) -> bool:
 
 
 def _is_given_up(source: Source, before: ChainState, now: ChainState) -> bool:
-    """Return whether the log has gone back behind a state. A later era may leave entries out."""
+    """Return whether the log has lost entries since the state ``before``. A later era may drop entries."""
     if now.origin != before.origin:
         return now.origin.era < before.origin.era
     branch = read_branch(source, now.origin)

@@ -1,6 +1,7 @@
-"""Opens and closes the school's desk for families' proposals, and remembers who has it.
+"""Opens and closes the school's desk, and remembers who has it.
 
-The workspace stores no proposal: only how many wait, so that each page can say so without the node.
+The desk is the staff key that receives families' proposals. The workspace stores no proposals, only their
+number, so that each page can show it without asking the node.
 """
 
 from __future__ import annotations
@@ -21,23 +22,23 @@ from pledger.workspace.sync.session import Session
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Desk:
-    """What the node said last about the school's desk."""
+    """The node's last answer about who receives the school's proposals, and how many are pending."""
 
     state: Literal["unknown", "old_node", "no_right", "closed", "own", "colleague"] = "unknown"
     count: int = 0
-    """Number of proposals that wait."""
+    """Number of pending proposals."""
     loss: bytes = b""
-    """The id of the node's newest loss at that time."""
+    """The id of the node's most recent data loss at the time of the answer."""
 
 
 DESK = SealedValue("desk", Desk)
 
 
 def fetch_desk(session: Session) -> DeskReport | None:
-    """Ask who has the desk, and store the answer in `DESK`; return None if this key cannot have one.
+    """Ask which key receives the school's proposals, and store the answer in `DESK`.
 
-    Opens the desk again if this key had it until the node was restored. Raises `Unreachable` without the
-    node.
+    Returns None if this key may not receive proposals, or the node is too old. If a restore of the node
+    closed this key's desk, opens it again. Raises `Unreachable` without the node.
     """
     before, school = DESK.read(session.store), {"school": session.workspace.settings.unit}
     try:
@@ -61,9 +62,9 @@ def fetch_desk(session: Session) -> DeskReport | None:
 
 
 def set_desk(session: Session, *, is_open: bool) -> DeskReport | None:
-    """Make this key the school's desk, or close the desk; return `fetch_desk`.
+    """Start receiving the school's proposals with this key, or stop all proposals; return `fetch_desk`.
 
-    Proposals that wait for another key are lost, and their senders are told so.
+    Proposals that are pending for another key are lost, and their senders are notified.
     """
     change = {"school": session.workspace.settings.unit, "is_open": int(is_open)}
     try:

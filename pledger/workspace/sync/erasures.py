@@ -1,17 +1,17 @@
-"""Hides the copies of records that the node calls destroyed, and destroys them only on proof.
+"""Hides the local copies of records that the node reports as destroyed, and destroys them only on proof.
 
-The node's word hides a record at once. The copy is destroyed `DAYS_HIDDEN` later, if the node still calls the
-record destroyed, and if either condition holds on that day:
+The node's report hides a record at once. The copy is destroyed `DAYS_HIDDEN` later, if the node still reports
+the record as destroyed, and if either condition holds on that day:
 
 - signed requests justify the destruction (`ledger.records.erasure`);
-- the record's last day is over, as computed here (`ledger.records.retention`).
+- the record's retention period has ended, as computed here (`ledger.records.retention`).
 
 Without proof the record stays hidden until a person decides (`Erasures.keep`, `Erasures.destroy`). A record
-that the node no longer calls destroyed is shown again. The node is asked for a proof once, at the first
-report of the record.
+that the node no longer reports as destroyed is shown again. The node is asked for a proof once, when it first
+reports the record.
 
-A request that still waits comes without proof. The request hides a record too, unless a law requires the
-record, and never destroys the record.
+A family's pending request to erase comes without proof. Such a request also hides a record, unless a law
+requires the record, but never destroys it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ CASE_DIGITS = 12
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trust:
-    """The keys and rules by which proofs are checked. They all follow from the ledger id."""
+    """The keys and record schemas with which proofs of erasure are checked. All are verified from the ledger
+    id."""
 
     ledger_id: bytes
     agency: str
@@ -65,10 +66,11 @@ class Trust:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
-    """A pupil's records that the node calls destroyed without proof."""
+    """One pupil's records that the node reports as destroyed without proof, so that a person has
+    to decide."""
 
     name: str
-    """Hex digits that follow from the records. So a decision never covers records that came later."""
+    """A hash of the case's records, in hex. So a decision never covers records that were added later."""
     pseudonym: bytes
     records: tuple[bytes, ...]
     kinds: tuple[str, ...]
@@ -80,7 +82,7 @@ class Case:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Applied:
-    """Numbers of records, as the result of `Erasures.hide`."""
+    """How many records `Erasures.hide` has hidden on request, and how many it has shown again."""
 
     requested: int = 0
     """Records that are hidden from now on, because the node says that a parent has asked to erase them."""
@@ -89,7 +91,7 @@ class Applied:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Judged:
-    """Numbers of records, as the result of `Erasures.judge`."""
+    """How many records `Erasures.judge` has scheduled for destruction, and how many it has destroyed."""
 
     proven: int = 0
     """Records that are hidden, and will be destroyed."""
@@ -98,8 +100,6 @@ class Judged:
 
 @dataclass(frozen=True, slots=True)
 class _Held:
-    """A record with its entry."""
-
     record: Record
     stored: OutboxEntry
 
@@ -126,7 +126,8 @@ def cases_in(hidden: HiddenRecords) -> list[Case]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Erasures:
-    """Applies the node's news about erasures to the own entries and to the copies of colleagues' entries."""
+    """Applies the erasures that the node reports to this key's entries and to the copies of colleagues'
+    entries."""
 
     store: SealedStore
     outboxes: tuple[Outbox, ...]
@@ -139,10 +140,10 @@ class Erasures:
         return self.now_ms // MS_PER_DAY
 
     def entries_to_ask_about(self) -> list[bytes]:
-        """Return the ids of the entries about which the node can have news.
+        """Return the ids of the entries in which the node may report erasures.
 
-        An entry whose records have all expired is left out until their destruction is due. Nobody can undo a
-        last day, and the node would repeat thousands of hashes every minute.
+        An entry whose records have all expired is left out until their destruction is due. Expiry cannot be
+        undone, and the node would repeat thousands of hashes every minute.
         """
         waiting = Counter(
             (reported.entry_id, reported.entry_records)
@@ -153,14 +154,17 @@ class Erasures:
         return [name for outbox in self.outboxes for name in outbox.ids_with_records() if name not in silent]
 
     def entries_with_hidden_records(self) -> set[bytes]:
-        """Return the ids of the entries whose destroyed records the node has to name again in each answer."""
+        """Return the ids of the entries with records that the node has reported as destroyed.
+
+        Each request must ask about them, to find out whether the node still reports these records.
+        """
         return {reported.entry_id for reported in HIDDEN.read(self.store).reported.values()}
 
     def hide(self, asked: Collection[bytes], destroyed: Set[bytes], requested: Set[bytes]) -> Applied:
-        """Hide the records that the node names, and show the others again.
+        """Hide the records that the node reports, and show again those that it no longer reports.
 
-        ``asked`` are the ids of the entries in the question. ``requested`` are records that a parent has
-        asked to erase.
+        ``asked`` are the ids of the entries that the node was asked about. ``requested`` are records that a
+        parent has asked to erase.
         """
         before, asked = HIDDEN.read(self.store), set(asked)
         reported = {
@@ -185,7 +189,8 @@ class Erasures:
         return Applied(requested=len(after.requested - before.requested), shown_again=len(undone))
 
     def judge(self, trust: Trust, fetch_proofs: Callable[[Sequence[bytes]], list[ErasureProof]]) -> Judged:
-        """Look for proofs of the hidden records, and destroy the proven records whose time is over.
+        """Look for proofs that the hidden records were rightly erased; destroy the proven copies after
+        `DAYS_HIDDEN`.
 
         Call this method only after `hide`, with the node's current answer and a confirmed clock.
         ``fetch_proofs`` asks the node about some pupils. If that call raises, the records stay hidden, and
@@ -288,7 +293,8 @@ class Erasures:
         )
 
     def _is_expired(self, held: _Held, trust: Trust) -> bool:
-        """Return whether a record's last day is over. The node cannot date a record before its signature."""
+        """Return whether a record's retention period has ended. It counts from the signature at
+        the earliest."""
         signed_day = held.stored.submission.entry.header.created_day
         logged_day = parse_leaf(parse_proof(held.stored.receipt or b"").extra or b"").day
         day = last_day(trust.schemas, held.record, max(signed_day, logged_day))
@@ -333,8 +339,8 @@ class Erasures:
     def _knowledge(self, pseudonyms: Set[bytes], trust: Trust) -> dict[bytes, Knowledge]:
         """Collect the locally stored evidence about some pupils, without asking the node.
 
-        A slip counts in any state, or the node could get rid of the slip by refusing the slip's entry
-        afterwards.
+        A slip counts even if its entry was refused. Otherwise the node could hide a slip by refusing its
+        entry later.
         """
         if not pseudonyms:
             return {}
@@ -398,7 +404,7 @@ def _versions(held: _Held, found: Mapping[bytes, _Held]) -> list[_Held]:
 
 
 def erasures_of(session: Session) -> Erasures:
-    """Return the part that hides and destroys the session's copies of records."""
+    """Return the `Erasures` object for the records in the session's workspace."""
     now_ms = int(session.now().timestamp() * 1000)
     return Erasures(
         store=session.store,

@@ -1,7 +1,8 @@
-"""Finds the agency's node at a new address, by the newest card that the agency's root key has signed.
+"""Finds the agency's node at a new address, using the newest card that the agency's root key has signed.
 
-The workspace keeps the cards that its node has shown last. They name the other agencies' nodes, which can be
-asked for a newer card. No node is trusted: a liar can only withhold a card.
+The workspace keeps the cards that it last got from its node. They contain the addresses of the other
+agencies' nodes, which can be asked for a newer card. No node is trusted: a dishonest node can only withhold a
+card.
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ from pledger.workspace.store.folder import WorkspaceFolder
 from pledger.workspace.sync.places import Cards, parse_cards, read_cards
 
 ASKED_MAX = 3
-"""Most agencies that a search asks. They are chosen by chance, so that a liar only delays the move."""
+"""Most agencies that a search asks. They are chosen at random, so that a dishonest one only causes a delay.
+"""
 ANSWER_S = 4.0
 """Seconds to wait for each node. Without a network a search takes this long for each agency."""
 PAUSE_S = 600
@@ -36,7 +38,8 @@ def keep_cards(workspace: WorkspaceFolder, cards: Cards) -> None:
 
 
 def start_search(workspace: WorkspaceFolder, now_s: int) -> bool:
-    """Return whether the pause since the last search is over, and if so begin the next pause."""
+    """Return whether `PAUSE_S` have passed since the last search for the node; if so, store the
+    current time."""
     if 0 <= now_s - int(_note(workspace, _SEARCHED) or 0) < PAUSE_S:
         return False
     with writing(workspace.database_path) as database:
@@ -45,7 +48,10 @@ def start_search(workspace: WorkspaceFolder, now_s: int) -> bool:
 
 
 def find_silent_node(workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | None:
-    """Return another address at which the agency's node answers, or None. Stores nothing."""
+    """Ask other agencies for the address of a node that does not answer; return a working address, or None.
+
+    Stores nothing.
+    """
     kept, own = _kept_cards(workspace), workspace.settings.agency
     urls = {
         **workspace.rosters()[-1].urls,
@@ -59,9 +65,9 @@ def find_silent_node(workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | 
 
 
 def find_moved_node(workspace: WorkspaceFolder, card: Card, cancel: CancelSwitch) -> str | None:
-    """Return the address on a new ``card``, if the agency has left the workspace's address; else None.
+    """Return the address on a new ``card`` if the agency no longer uses the workspace's address; else None.
 
-    An address that the agency has not signed before was chosen by a person, and stays while it answers.
+    An address that was never on a card or roster was chosen by a person, and is kept as long as it works.
     """
     own, url = workspace.settings.agency, workspace.settings.url
     if card.rank <= _known_rank(workspace) or _is_among(url, card.urls):

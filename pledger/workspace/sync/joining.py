@@ -1,7 +1,8 @@
 """Brings a member of staff into a ledger: makes the workspace, and asks the registrar for rights.
 
 Every step can be repeated. The request is kept in the workspace, so its check code stays the same until the
-request expires. The node proves its keys and a grant without the log, so the log's length costs nothing.
+request expires. The node proves its keys and a grant without sending the log, so a long log does not slow
+this down.
 """
 
 from __future__ import annotations
@@ -54,12 +55,13 @@ from pledger.workspace.sync.places import Cards, prove_place, read_cards, target
 from pledger.workspace.sync.public_log import ask_agency
 
 Standing = Literal["unknown", "granted", "revoked"]
-"""What the log says about a staff key. A grant may have ended."""
+"""Whether the log has granted rights to a staff key, or revoked the key. A grant may have expired."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
-    """What a node has shown, checked from an invitation on: all that connects a workspace to the node."""
+    """A node's rosters and cards, verified against an invitation: all that a workspace needs to connect to
+    it."""
 
     source: Source
     """The files of the rosters."""
@@ -89,7 +91,8 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
 
 
 def standing_of(workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn) -> Standing:
-    """Return what the log says about the workspace's key. The log is read only if no receipt decides."""
+    """Return whether the workspace's key is granted, revoked or unknown. Reads the log only if no receipt
+    proves it."""
     key = workspace.public_key()
     with HttpClient(node.target.url) as client:
         if standing := client.run(_proven_standing(key, node)):
@@ -99,9 +102,10 @@ def standing_of(workspace: WorkspaceFolder, node: CheckedNode, progress: Progres
 
 
 def _proven_standing(key: bytes, node: CheckedNode) -> Procedure[Standing | None]:
-    """Judge the entry that the node shows as its last about a key; None unless a present registrar signed it.
+    """Return a key's status from the receipt of its last grant or revocation; None unless a current registrar
+    signed that.
 
-    Only "unknown" is the node's word. It gives no rights.
+    Only "unknown" is accepted from the node without proof, because it gives no rights.
     """
     try:
         receipt = yield from fetch_key_receipt(key)

@@ -1,8 +1,9 @@
 """Keeps the requests that staff have signed for families, and resends them when the node has lost data.
 
-Entries come back by `pledger.workspace.sync.receipts`. Forms, further slips and the ends of slips are no
-entries of this workspace: the node writes their records. So each request is kept here, and the school's slips
-wait until the node has them all again (`node.records.restore`). The proofs of finished erasures go back too.
+`pledger.workspace.sync.receipts` resends lost entries. Paper forms, additional slips and cancellations of
+slips are not entries of this workspace, because the node writes their records. So each request is kept here,
+and the school's slips are restricted until the node has them all again (`node.records.restore`). The proofs
+of completed erasures are resent too.
 """
 
 from __future__ import annotations
@@ -29,11 +30,13 @@ from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 from pledger.workspace.sync.session import Session
 
 REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
-"""The requests that this key has signed or confirmed, by the id of what this key has signed."""
+"""The requests for families that this key has signed or confirmed, by the id of the request or confirmation.
+"""
 UNRECORDED_PUPILS = SealedTable("unrecorded_pupils", bytes, tuple[bytes, ...])
-"""For the id of a loss, the pseudonyms of the pupils whose requests the node could not record again."""
+"""For each data loss of the node, by its id: the pupils whose families' requests could not be recorded again.
+"""
 UNRECORDED_ON = SealedValue("unrecorded_on", int)
-"""The day (since 1970) on which the node last named such pupils."""
+"""The day (since 1970) on which pupils were last added to `UNRECORDED_PUPILS`."""
 
 
 def ask_and_keep(
@@ -68,10 +71,11 @@ def fetch_losses(session: Session) -> bool:
 
 
 def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> None:
-    """Send a restored node all that this key has signed for families, and the proofs of erasures.
+    """Resend to a restored node all requests that this key has signed for families, and the proofs of
+    erasures.
 
-    If the node ``has_all_entries`` again, tell the node that this is all. After an error the next
-    command begins again.
+    With ``has_all_entries``, also tell the node that this workspace has nothing more to resend. After an
+    error the next command starts again.
     """
     try:
         groups = kept_requests(session.store)
@@ -129,18 +133,18 @@ def say_resent(report: LossReport, asker: Asker) -> Procedure[None]:
 
 
 def ask_slips(unit: str, asker: Asker) -> Procedure[SlipList]:
-    """Fetch the list of the slips in force at a school that waits."""
+    """Fetch the list of a school's valid slips, which staff have to confirm after the node has lost data."""
     return codec.typed(SlipList, (yield from ask_staff("slips", {"school": unit}, asker)), "slips")
 
 
 def confirm_slips(unit: str, slips: SlipList, asker: Asker) -> Procedure[bool]:
-    """Confirm the list of a school's slips; return whether the school still waits for a colleague."""
+    """Confirm the list of a school's slips; return whether a colleague still has to confirm it too."""
     answer = yield from ask_staff("confirm_slips", {"school": unit, "digest": slips.digest}, asker)
     return answer.get("waits") != 0
 
 
 def _renewed(requests: Sequence[StaffRequest], asker: Asker) -> Iterator[StaffRequest]:
-    """Yield the requests, with each end of a slip signed anew, as the node demands."""
+    """Yield the requests, signing each cancellation of a slip again, as the node requires."""
     for request in requests:
         first, _ = request.envelopes()
         if first.name == "end_slip":

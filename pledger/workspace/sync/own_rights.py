@@ -1,6 +1,6 @@
-"""Keeps the rights of the workspace's key as the node named them last, so that pages know them offline.
+"""Caches the rights of the workspace's key, as the node last reported them, so that pages know them offline.
 
-The copy only shapes forms and warnings. The node decides what a key may do.
+The copy only affects which forms and warnings are shown. The node decides what a key may do.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
 
 
 def fetch_rights(session: Session) -> list[StaffKey]:
-    """Return `Session.colleagues`, and store the own rights among them.
+    """Fetch the rights of the school's staff (`Session.colleagues`), store this key's rights, and return them
+    all.
 
-    Ended rights stay, so that a page can name the day.
+    Expired rights stay stored, so that a page can show when they ended.
     """
     keys = session.colleagues()
     if rights := _own_among(keys, session):
@@ -52,9 +53,10 @@ def scopes_of(keys: Iterable[StaffKey], key: bytes, settings: Settings) -> tuple
 def look_at_rights(
     workspace: WorkspaceFolder, signer: SigningKey, screen: Screen, now: Callable[[], datetime]
 ) -> tuple[StaffKey, ...]:
-    """Ask the node for the key's present rights. Stores nothing, so the workspace need not be locked.
+    """Ask the node for the key's current rights. Stores nothing, so the workspace need not be locked.
 
-    The agency's new keys are not followed either: the node may refuse a request that is sealed for old keys.
+    The agency's keys are not updated first, so the node may refuse a request that is encrypted for an old
+    key.
     """
     session = replace(session_of(workspace, signer, screen, now), followed=FollowResult(workspace=workspace))
     return _own_among(session.colleagues(), session)

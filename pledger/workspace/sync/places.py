@@ -49,7 +49,7 @@ class ProvenPlace:
     checkpoint: Checkpoint
     is_certified: bool
     cosigned: tuple[str, ...]
-    """Agencies that have cosigned the checkpoint, or the opening of the later era that keeps the entry."""
+    """Agencies that have cosigned the checkpoint, or the opening of a later era that keeps the entry."""
     missing: tuple[str, ...]
     """The agencies of the roster that have not cosigned."""
 
@@ -176,11 +176,11 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
 
 
 def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> Procedure[ProvenPlace]:
-    """Check a receipt that the node of ``agency`` has just given; return the entry's place in the log.
+    """Check a receipt that the node of ``agency`` has just returned; return the entry's place in the log.
 
-    The receipt is for the era in which the entry stands. The key of an era that is over may be stolen, so its
-    receipt counts only if it is certified, or if a later era keeps the entry. Raises `VerificationError` or
-    `Malformed` for a false receipt.
+    The receipt is signed with the key of the entry's era. The key of an earlier era may have been stolen, so
+    such a receipt counts only if it is certified, or if a later era keeps the entry. Raises
+    `VerificationError` or `Malformed` for an invalid receipt.
     """
     place = judge_receipt(receipt, entry_id, cards)
     if place.origin.agency != agency:
@@ -225,7 +225,7 @@ def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace
 
 
 def _is_kept(place: ProvenPlace, later: EraKeys) -> Procedure[bool | None]:
-    """Return whether the node proves that a place lies in the history that a later era continues."""
+    """Return whether the node proves that an entry is in the part of the log that a later era has kept."""
     assert later.kept is not None
     kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
     return (yield from is_one_history(place.checkpoint, kept))
@@ -268,6 +268,5 @@ def _branches(origin: Origin) -> Procedure[list[str]]:
 
 
 def _with_cosigners(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
-    """Return the place with the agencies that have cosigned, and with the missing agencies."""
     missing = tuple(name for name in cards.roster.agencies if name not in names)
     return replace(place, cosigned=names, missing=missing)

@@ -56,7 +56,7 @@ class PublicLog:
 
     @property
     def has_problems(self) -> bool:
-        """Whether the log breaks a rule. Leaves that a repair has left behind do not count."""
+        """Whether the log breaks a rule. Leaves that a repair has dropped do not count."""
         eras = self.agency.history(self.newest)
         return any((problem.index or 0) < size for log, size in eras for problem in log.problems())
 

@@ -16,7 +16,7 @@ from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 from pledger.workspace.sync.session import Session
 
 REGISTRATION = SealedValue("registration", Organisation)
-"""The school as the node named it last. All fields are empty before the first answer."""
+"""The school's registered details, as last fetched from the node. All fields are empty before that."""
 
 
 def fetch_missing_name(session: Session) -> None:

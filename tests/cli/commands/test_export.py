@@ -22,9 +22,7 @@ def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) 
     ledger_id, before, after = rewritten()
     copy, checkpoint = tmp_path / "newspaper", "log/district/1/checkpoint"
     say("export", "--from", folder_with(before, tmp_path / "before"), "-o", copy)
-    assert "has forked" in say(
-        "export", "--from", folder_with(after, tmp_path / "after"), "-o", copy, code=1
-    )
+    assert "has forked" in say("export", "--from", folder_with(after, tmp_path / "after"), "-o", copy, code=1)
     assert (copy / checkpoint).read_bytes() == before[checkpoint]
     report = ask("verify", copy, "--ledger", ledger_id.hex(), code=3)
     assert {(problem["code"], problem["fault"]) for problem in report["problems"]} == {

@@ -69,7 +69,8 @@ def test_a_second_version_corrects_all_marks_at_once(clerk: Clerk, office: Offic
     office.get("import")
     office.press("Next", {"file": ("7a.xlsx", filled_in(data, {ALENA: 5, TIHON: 4}))})
     office.press("Sign 2 marks")
-    assert "Recorded as 4 (good); the file has 2 (unsatisfactory)" in drop(office, filled_in(data, {ALENA: 3, TIHON: 2}))
+    difference = "Recorded as 4 (good); the file has 2 (unsatisfactory)"
+    assert difference in drop(office, filled_in(data, {ALENA: 3, TIHON: 2}))
     assert "2 records are corrected" in office.press("Correct all 2")
     assert sorted(record.fields["value"] for record in live_records(clerk, "subject_result")) == ["2", "3"]
     assert len(clerk.entries()) == 3
