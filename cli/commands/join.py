@@ -39,10 +39,10 @@ from pledger.workspace.sync.joining import (
     CheckedNode,
     ask_for_rights,
     checked_node,
+    fetch_key_status,
     invitation_for,
     invited_unit,
     make_joined_workspace,
-    standing_of,
 )
 
 OF_AGENCIES = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
@@ -135,7 +135,7 @@ def _join_as_staff(
     else:
         workspace, node = _reconnect(open_workspace(home), typed, school, issuer)
         with output.progress() as progress:
-            standing = standing_of(workspace, node, progress, output.remark)
+            standing = fetch_key_status(workspace, node, progress, output.remark)
         if standing == "revoked":
             raise Conflict("the key in {home} was revoked for good: pledger staff lost", home)
         is_granted = standing == "granted"

@@ -32,7 +32,7 @@ from pledger.protocol.procedures import fetch_json
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
 from pledger.workspace.store.outbox import count_stages
-from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of, look_at_rights
+from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of, peek_own_rights
 from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
 
 _Found: TypeAlias = tuple[str, Section, NodeStatus | None]
@@ -163,7 +163,7 @@ def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_re
     try:
         signer = workspace.unlock(passphrase)
         if is_reached:
-            last_day = last_day_of(look_at_rights(workspace, signer, output, now))
+            last_day = last_day_of(peek_own_rights(workspace, signer, output, now))
         else:
             last_day = last_day_of(OWN_RIGHTS.read(SealedStore(workspace.database_path, signer)))
     except LedgerError as error:

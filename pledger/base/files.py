@@ -88,7 +88,7 @@ def create_files(files: Mapping[Path, bytes], *, mode: int = PRIVATE_MODE) -> No
     try:
         for path, data in files.items():
             with disk_errors(path):
-                take_name(path, mode=mode)
+                reserve_name(path, mode=mode)
                 created.append(path)
                 _write(path, data, mode)
         sync_folders(files)
@@ -98,7 +98,7 @@ def create_files(files: Mapping[Path, bytes], *, mode: int = PRIVATE_MODE) -> No
         raise
 
 
-def take_name(path: Path, *, mode: int = PRIVATE_MODE) -> None:
+def reserve_name(path: Path, *, mode: int = PRIVATE_MODE) -> None:
     """Reserve a file name by creating an empty file; raise `Conflict` if ``path`` exists, even as a link."""
     try:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:

@@ -102,7 +102,7 @@ class Monitor:
     def _run_round(self, hour: int, chance: Random) -> Round:
         found, before = Round(), self._copy.last()
         if before is None:
-            self._take(self._invitation.url, found, self._invitation.check_rosters)
+            self._download(self._invitation.url, found, self._invitation.check_rosters)
         else:
             moves = (
                 log.urls
@@ -142,7 +142,7 @@ class Monitor:
             if url not in found.asked:
                 try:
                     with contained("peer"):
-                        self._take(url, found, lambda rosters: None)
+                        self._download(url, found, lambda rosters: None)
                 except StoreError:
                     raise
                 except VerificationError as error:
@@ -152,7 +152,7 @@ class Monitor:
             if url in found.answered:
                 return
 
-    def _take(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
+    def _download(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
         found.asked.add(url)
         with self._connect(url) as source:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)

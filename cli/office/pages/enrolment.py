@@ -40,9 +40,9 @@ from pledger.workspace.model.pupil import (
     second_number_fault,
 )
 from pledger.workspace.pupils.class_moves import (
-    doubts_about,
     move_pupils,
     plan_move,
+    warnings_about_move,
 )
 from pledger.workspace.pupils.enrolment import (
     ListedChild,
@@ -251,4 +251,4 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
     new_class = class_text(move.classes[pupil.pseudonym], step.level)
     rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
-    return propose(office, session, shown, plan.records, sign, rows, doubts_about(session, move))
+    return propose(office, session, shown, plan.records, sign, rows, warnings_about_move(session, move))

@@ -37,7 +37,7 @@ from pledger.workspace.pupils.new_year import (
     usual_step,
     write_draft,
 )
-from pledger.workspace.recording.plan import make_plan, record_plan, send_first
+from pledger.workspace.recording.plan import flush_outbox, make_plan, record_plan
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.register import PupilNames, Register
 from pledger.workspace.sync.session import Session
@@ -234,7 +234,7 @@ def _propose_steps(
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
     if faults:
         return refuse(shown, *faults)
-    if not are_leaving and send_first(session) and not session.outbox.waiting():
+    if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, Move(drafts=drafts))
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
     plan = make_plan(session, numbered, offline=False, again=True)

@@ -60,7 +60,7 @@ IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
 THE_SCHOOL = Sentence("the school")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
 
-WISHES = (
+DISPUTES = (
     Sentence("What I want the school to do with the records of my child (mark one)"),
     Sentence("Show them to nobody outside the school."),
     Sentence("Erase what no law requires. Which kind, which years:"),
@@ -126,5 +126,5 @@ def wish_sheet(
 
 def blank_form(pupil: Pupil) -> PrintedSheet:
     """Build the empty paper form on which a pupil's family ticks and signs a request, such as an erasure."""
-    parts = (("wishes", WISHES), ("lines", SIGNED), ("", KNOW))
+    parts = (("wishes", DISPUTES), ("lines", SIGNED), ("", KNOW))
     return PrintedSheet(pupil=pupil, number=pupil.local_id, parts=parts)

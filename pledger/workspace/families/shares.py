@@ -172,7 +172,7 @@ def asked_before(session: Session) -> list[AnsweredQuery]:
     return list(QUERIES.read(session.store))
 
 
-def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
+def fetch_ended_shares(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
     """Ask the nodes for each query whether the family has ended the sharing.
 
     Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
@@ -191,7 +191,7 @@ def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerEr
     return [asked for asked in queries if asked.ended], faults
 
 
-def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
+def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
     """Report to the node, and so to the family, that all notes from an ended query are destroyed.
 
     ``ending`` is the number or the last digits. Raises `Usage` if no query fits, or if the sharing has not

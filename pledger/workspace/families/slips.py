@@ -102,7 +102,7 @@ def make_slips(
             "holder": holder,
             "scope": scope,
             "made_by": "agency",
-            "who": _who(pupil, seed).hex(),
+            "who": _name_hash(pupil, seed).hex(),
         }
         draft = typed_draft(writer, KEY_KIND, pupil.local_id, cells, pupil.local_id)
         drafts.append(draft._replace(slip_signature=signature))
@@ -131,7 +131,7 @@ def make_slips(
             continue
         key, entered = slip_key(seed).public_key, EnteredRequest()
         if is_further:
-            details = {"holder": holder, "scope": scope, "who": _who(pupil, seed)}
+            details = {"holder": holder, "scope": scope, "who": _name_hash(pupil, seed)}
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
         link = f"{url}{PAGE}#{seed.hex()}+{encode_name(pupil.name)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
@@ -181,7 +181,7 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
     ]
 
 
-def _who(pupil: Pupil, seed: bytes) -> bytes:
+def _name_hash(pupil: Pupil, seed: bytes) -> bytes:
     """Hash a pupil's name with a secret from the access slip's ``seed``, so that the slip's record does not
     reveal the name."""
     return name_hash(pupil.name, name_secret(seed))

@@ -13,7 +13,7 @@ from pledger.drafts.rows import Draft, WriterContext, make_records
 from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
 from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, class_fault, some_of, stage_of
-from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, make_plan, send_first
+from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, flush_outbox, make_plan
 from pledger.workspace.recording.submit import typed_draft
 from pledger.workspace.sync.session import Session
 
@@ -77,12 +77,12 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
 
 def plan_move(session: Session, move: Move) -> ListPlan:
     """Check the enrolments of a move here and at the node. Nothing is signed."""
-    if send_first(session) and not session.outbox.waiting():
+    if flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, move)
     return make_plan(session, move.drafts, offline=False, again=True)
 
 
-def doubts_about(session: Session, move: Move) -> list[str]:
+def warnings_about_move(session: Session, move: Move) -> list[str]:
     """Return warnings about pupils whose move to another class is unusual.
 
     Usually a pupil stays at the same level or goes on by one level, and only once in a school year.

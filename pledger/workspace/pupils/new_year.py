@@ -167,7 +167,7 @@ def read_draft(store: SealedStore, register: Register, record_schema: RecordSche
         has_quarters = "q1" in record_schema.kinds["subject_result"].schema["properties"]["term"]["enum"]
         last_day = f"{year}-06-30" if has_quarters else f"{year}-07-20"
         draft = YearDraft(year=year, last_day=last_day, first_day=f"{year}-09-01")
-    return brought_up_to_date(draft, [*register.pupils.values()])
+    return refresh_draft(draft, [*register.pupils.values()])
 
 
 def write_draft(store: SealedStore, draft: YearDraft) -> None:
@@ -175,7 +175,7 @@ def write_draft(store: SealedStore, draft: YearDraft) -> None:
     _DRAFT.write(store, draft)
 
 
-def brought_up_to_date(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
+def refresh_draft(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
     """Return the draft without the steps and newcomers that are done, and with a proposed step for each other
     pupil."""
     here = [pupil for pupil in pupils if pupil.is_here]

@@ -172,7 +172,7 @@ class _RowMatcher:
         """
         found, problems = dict[int, Pupil | None](), list[CellProblem]()
         for place, row in sorted(enumerate(self._rows), key=lambda pair: not self._planned(pair[1])):
-            pupils = self._meant(row)
+            pupils = self._candidates(row)
             if fault := self._fault_of(row, pupils):
                 problems.append(row.problem("name", fault))
                 continue
@@ -224,7 +224,7 @@ class _RowMatcher:
             pupil for pupil in self._called(row) if loose(self._next_step(pupil).class_name) == class_name
         ]
 
-    def _meant(self, row: Row) -> list[Pupil]:
+    def _candidates(self, row: Row) -> list[Pupil]:
         """Return the candidate pupils for a row, except pupils who are listed at another level."""
         if pupil := self._by_number.get(self._number_of(row)):
             return [pupil]

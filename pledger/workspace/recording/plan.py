@@ -173,7 +173,7 @@ def make_plan(
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
     records: Sequence[Record] = LazyRecords(drafts, os.urandom)
     verdicts = None
-    if drafts and not offline and (dry_run or send_first(session)):
+    if drafts and not offline and (dry_run or flush_outbox(session)):
         verdicts = fetch_verdicts(session, drafts, records)
     new_drafts, clashes, waiting = drafts, list[CellProblem](), 0
     if verdicts:
@@ -309,7 +309,7 @@ def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[
     )
 
 
-def send_first(session: Session) -> bool:
+def flush_outbox(session: Session) -> bool:
     """Send the outbox's waiting entries before a new list is checked; return False and tell the user if
     sending stopped.
 

@@ -90,7 +90,7 @@ def find_gaps(
         Reason.NO_RIGHTS: [kind for kind in kinds if kind not in held],
         Reason.ONLY_OWN: own_only,
         Reason.ONLY_ISSUERS: readable if guests else [],
-        Reason.NOT_HERE: readable if not is_from_node and _are_outstanding(view, kept) else [],
+        Reason.NOT_HERE: readable if not is_from_node and _are_records_missing(view, kept) else [],
         Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
         Reason.UNPROVEN: [kind for kind in held if kind in unproven],
         Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
@@ -109,7 +109,7 @@ def lacks_own_records(gaps: Iterable[Gap]) -> bool:
     )
 
 
-def _are_outstanding(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
+def _are_records_missing(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
     """Return whether this computer has a pupil's name, but not all of the school's records about her.
 
     That is so while the node has yet to send them. From colleagues, records come in the order of signing, so

@@ -14,25 +14,25 @@ from pledger.workspace.store.encrypted import SealedStore, SealedValue
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Wishes:
+class Disputes:
     """Hashes of records that families dispute."""
 
     disputed: Mapping[bytes, Objection] = field(default_factory=dict)
 
 
-WISHES = SealedValue("wishes", Wishes)
+DISPUTES = SealedValue("wishes", Disputes)
 NEWS_FAILED_MS = SealedValue("news_failed", int)
 """Since when (milliseconds since 1970) families' requests could not be fetched; 0 if the last attempt
 succeeded."""
 
 
-def store_wishes(store: SealedStore, wishes: Wishes) -> int:
+def store_disputes(store: SealedStore, disputes: Disputes) -> int:
     """Store which records families dispute; return the count of new disputes."""
-    before = WISHES.refresh(store, wishes)
-    return len(wishes.disputed.keys() - before.disputed.keys())
+    before = DISPUTES.refresh(store, disputes)
+    return len(disputes.disputed.keys() - before.disputed.keys())
 
 
-def note_news(store: SealedStore, failed_ms: int) -> None:
+def note_fetch_result(store: SealedStore, failed_ms: int) -> None:
     """Store ``failed_ms`` as the time since which families' requests could not be fetched, unless one is
     stored.
 

@@ -19,7 +19,7 @@ come."""
 NO_MARKS: NewestAnswers[NoMark, bool] = NewestAnswers("no_marks", Noted)
 
 
-def say_no_marks(store: SealedStore, marks: Iterable[NoMark], now_ms: int, *, is_noted: bool) -> None:
+def set_no_marks(store: SealedStore, marks: Iterable[NoMark], now_ms: int, *, is_noted: bool) -> None:
     """Note that ``marks`` will never be given, or take this note back if ``is_noted`` is false.
 
     The answer counts as the newest, even if this computer's clock is behind a colleague's clock.

@@ -131,7 +131,7 @@ def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int
     _RECEIVED.write(store, received_lists(store) | {feed: _decided(lists, decisions)})
 
 
-def keep_lists_of(store: SealedStore, feeds: set[bytes]) -> None:
+def delete_other_feed_lists(store: SealedStore, feeds: set[bytes]) -> None:
     """Delete the lists of all feeds whose keys are not in ``feeds``."""
     received = received_lists(store)
     if received.keys() - feeds:

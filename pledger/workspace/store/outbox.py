@@ -298,7 +298,7 @@ class Outbox:
         with self._sealed.writing() as database:
             write_note(database, "other", entry_id.hex())
 
-    def let_wait(self, entries: Iterable[OutboxEntry]) -> None:
+    def requeue(self, entries: Iterable[OutboxEntry]) -> None:
         """Queue entries that the node has refused for sending again."""
         self.update(
             *(replace(entry, state="waiting", reason="") for entry in entries if entry.state == "refused")

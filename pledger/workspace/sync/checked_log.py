@@ -59,11 +59,11 @@ def checked_state(
     context = f"{VERSION} {rosters[-1].hash.hex()} {agency} ".encode()
     bookmark = _read_bookmark(path, context)
     before = state_at(bookmark, rosters) if bookmark else None
-    state = _continued(source, before, rosters, progress) if before else None
+    state = _check_new_leaves(source, before, rosters, progress) if before else None
     if state is None:
         log = read_log(source, rosters[0].hash, rosters, agency, progress)
         state = log.state
-        if before and _is_given_up(source, before, state):
+        if before and _has_lost_entries(source, before, state):
             text = Sentence(
                 "the log {origin} no longer contains all of the {size} entries that this computer checked "
                 "earlier. Unless the node was restored from a backup, it may be hiding the revocation of a "
@@ -98,7 +98,7 @@ def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
     return None
 
 
-def _continued(
+def _check_new_leaves(
     source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
 ) -> ChainState | None:
     """Check only the leaves after ``state``, and return the new state; None if the whole log must
@@ -130,7 +130,7 @@ def _may_repeat(leaf: JudgedLeaf, authority: Authority) -> bool:
     )
 
 
-def _is_given_up(source: Source, before: ChainState, now: ChainState) -> bool:
+def _has_lost_entries(source: Source, before: ChainState, now: ChainState) -> bool:
     """Return whether the log has lost entries since the state ``before``. A later era may drop entries."""
     if now.origin != before.origin:
         return now.origin.era < before.origin.era

@@ -54,7 +54,7 @@ from pledger.workspace.sync.checked_log import Warn, state_at_node
 from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
 from pledger.workspace.sync.public_log import ask_agency
 
-Standing = Literal["unknown", "granted", "revoked"]
+KeyStatus = Literal["unknown", "granted", "revoked"]
 """Whether the log has granted rights to a staff key, or revoked the key. A grant may have expired."""
 
 
@@ -90,18 +90,20 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
 
 
-def standing_of(workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn) -> Standing:
+def fetch_key_status(
+    workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn
+) -> KeyStatus:
     """Return whether the workspace's key is granted, revoked or unknown. Reads the log only if no receipt
     proves it."""
     key = workspace.public_key()
     with HttpClient(node.target.url) as client:
-        if standing := client.run(_proven_standing(key, node)):
+        if standing := client.run(_proven_status(key, node)):
             return standing
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
     return "revoked" if key in authority.revoked else "granted" if key in authority.grants else "unknown"
 
 
-def _proven_standing(key: bytes, node: CheckedNode) -> Procedure[Standing | None]:
+def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]:
     """Return a key's status from the receipt of its last grant or revocation; None unless a current registrar
     signed that.
 

@@ -111,7 +111,7 @@ def ask_losses(asker: Asker) -> Procedure[LossReport]:
 
 def resend(requests: Sequence[StaffRequest], asker: Asker) -> Procedure[list[bytes]]:
     """Send requests again; return the pseudonym of each request that the node could not record."""
-    arguments = codec.plain(Resend(requests=tuple(_renewed(requests, asker))))
+    arguments = codec.plain(Resend(requests=tuple(_with_fresh_signatures(requests, asker))))
     answer = codec.typed(ResendAnswer, (yield from ask_staff("resend", arguments, asker)), "resend")
     unrecorded = (request for index, request in enumerate(requests) if index in answer.open)
     return [pseudonym_of(request.envelopes()[0]) for request in unrecorded]
@@ -143,7 +143,7 @@ def confirm_slips(unit: str, slips: SlipList, asker: Asker) -> Procedure[bool]:
     return answer.get("waits") != 0
 
 
-def _renewed(requests: Sequence[StaffRequest], asker: Asker) -> Iterator[StaffRequest]:
+def _with_fresh_signatures(requests: Sequence[StaffRequest], asker: Asker) -> Iterator[StaffRequest]:
     """Yield the requests, signing each cancellation of a slip again, as the node requires."""
     for request in requests:
         first, _ = request.envelopes()

@@ -50,7 +50,7 @@ def scopes_of(keys: Iterable[StaffKey], key: bytes, settings: Settings) -> tuple
     )
 
 
-def look_at_rights(
+def peek_own_rights(
     workspace: WorkspaceFolder, signer: SigningKey, screen: Screen, now: Callable[[], datetime]
 ) -> tuple[StaffKey, ...]:
     """Ask the node for the key's current rights. Stores nothing, so the workspace need not be locked.

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pledger.errors import ListRefused
-from pledger.workspace.pupils.class_moves import doubts_about, move_pupils
+from pledger.workspace.pupils.class_moves import move_pupils, warnings_about_move
 from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
@@ -247,7 +247,7 @@ def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
     ):
         with at_work(clerk) as session:
             pupils = [pupil for pupil in session.register.pupils.values() if pupil.class_name == "7а"]
-            asked = doubts_about(session, move_pupils(session, pupils, to, date))
+            asked = warnings_about_move(session, move_pupils(session, pupils, to, date))
         assert len(asked) == is_odd and all("7a-01, 7a-02" in doubt for doubt in asked)
 
 

@@ -12,7 +12,7 @@ from cli.office.web.sender import OutboxSender
 from cli.terminal.options import now
 from ledger.days import day_number
 from node.service.folder import NODE_KEY_FILE
-from pledger.workspace.store.disputes import note_news
+from pledger.workspace.store.disputes import note_fetch_result
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import NOTICE, ROSTER, Clerk, at_work, clerk_of, grant
 from tests.support.memory_ledger import key
@@ -139,7 +139,7 @@ def test_a_page_that_is_loaded_again_knows_of_the_renewal(
     with unlocked_office(new_clerk.home) as office:
         first_page(office)
         with at_work(new_clerk) as session:
-            note_news(session.store, failed_ms=1)
+            note_fetch_result(session.store, failed_ms=1)
         assert "Your rights end" in office.get(page)
         registrar.staff("renew", "--until", in_days(700), "--yes")
         assert "Your rights end" not in office.get(page)

@@ -26,7 +26,7 @@ from pledger.workspace.colleagues.file import ColleagueFile, open_colleague_file
 from pledger.workspace.model.gradebook import NoMark
 from pledger.workspace.model.pupil import enrolled_by_two
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
-from pledger.workspace.store.excused_marks import NO_MARKS, say_no_marks, without_mark
+from pledger.workspace.store.excused_marks import NO_MARKS, set_no_marks, without_mark
 from pledger.workspace.store.outbox import OutboxEntry
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, file_for, grant, live_records, stopped_node
@@ -450,5 +450,5 @@ def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> 
     mark, now_ms = NoMark(b"p" * 32, "algebra", "2024/2025", "q1"), 1_700_000_000_000
     with at_work(clerk) as session:
         NO_MARKS.merge(session.store, {mark: (3 * now_ms, True)})
-        say_no_marks(session.store, [mark], now_ms, is_noted=False)
+        set_no_marks(session.store, [mark], now_ms, is_noted=False)
         assert not without_mark(NO_MARKS.read(session.store))

@@ -11,7 +11,7 @@ import pytest
 from pledger.drafts.rows import Row
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.model.pupil import Movement, MovementFact, Pupil
-from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, brought_up_to_date, check_draft
+from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, check_draft, refresh_draft
 from pledger.workspace.pupils.new_year_lists import ListedDraft, with_class_list, with_leavers
 from pledger.workspace.store.register import Register
 
@@ -52,12 +52,12 @@ def register_of(pupils: Iterable[Pupil]) -> Register:
 def listed(pupils: list[Pupil], *lines: str) -> ListedDraft:
     """Return the draft after a class list with lines such as ``Byron Ada;8A``."""
     rows = rows_of("name class local_id date", lines)
-    return with_class_list(brought_up_to_date(EMPTY, pupils), register_of(pupils), rows)
+    return with_class_list(refresh_draft(EMPTY, pupils), register_of(pupils), rows)
 
 
 def test_classes_move_up_and_the_last_year_leaves() -> None:
     early, moved = pupil("Thistle Dev", "7B", "2027-06-15"), pupil("Moonbeam Esme", "8B", "2027-09-01")
-    assert brought_up_to_date(EMPTY, [ADA, LEAVER, early, moved]).steps == {
+    assert refresh_draft(EMPTY, [ADA, LEAVER, early, moved]).steps == {
         ADA.pseudonym: Step("8A"),
         LEAVER.pseudonym: Step(exit_type="completed"),
         early.pseudonym: Step("7B"),
@@ -78,41 +78,41 @@ def test_a_next_class_is_proposed_only_if_the_name_has_the_year(
     class_name: str, level: str, step: Step
 ) -> None:
     member = enrolled(ADA, class_name, "2026-09-02", level)
-    assert brought_up_to_date(EMPTY, [member, LEAVER]).steps[ADA.pseudonym] == step
+    assert refresh_draft(EMPTY, [member, LEAVER]).steps[ADA.pseudonym] == step
 
 
 def test_a_list_moves_a_pupil_between_classes_with_free_names() -> None:
     pupils = [enrolled(ADA, "SS1A", "2026-09-02", "10")]
     rows = rows_of("name class class_level local_id", ["Byron Ada;SS2A;11;N7"])
-    draft = with_class_list(brought_up_to_date(EMPTY, pupils), register_of(pupils), rows).draft
+    draft = with_class_list(refresh_draft(EMPTY, pupils), register_of(pupils), rows).draft
     assert (draft.steps, draft.newcomers) == ({ADA.pseudonym: Step("SS2A", typed_level="11")}, ())
 
 
 def test_the_next_year_does_not_leave_after_the_last_has_left() -> None:
-    draft = brought_up_to_date(EMPTY, [LEAVER, left(pupil("Thistle Dev", "12A"))])
+    draft = refresh_draft(EMPTY, [LEAVER, left(pupil("Thistle Dev", "12A"))])
     assert draft.steps == {LEAVER.pseudonym: Step("12A")}
 
 
 def test_a_step_follows_a_change_of_class_in_summer() -> None:
     dev = pupil("Thistle Dev", "7B")
-    june = brought_up_to_date(EMPTY, [ADA, BEN, dev])
+    june = refresh_draft(EMPTY, [ADA, BEN, dev])
     june = replace(june, steps={**june.steps, dev.pseudonym: Step("8C")})
-    august = brought_up_to_date(june, [enrolled(ADA, "7B", "2027-07-01"), left(BEN), dev])
+    august = refresh_draft(june, [enrolled(ADA, "7B", "2027-07-01"), left(BEN), dev])
     assert august.steps == {ADA.pseudonym: Step("8C"), dev.pseudonym: Step("8C")}
     assert august.overtaken == (ADA.pseudonym,)
 
 
 def test_nobody_moves_again_after_a_colleague_has_signed_or_a_backup_was_put_back() -> None:
-    june = brought_up_to_date(EMPTY, [ADA, BEN, LEAVER])
+    june = refresh_draft(EMPTY, [ADA, BEN, LEAVER])
     signed = [enrolled(ADA, "8A", "2027-09-01"), enrolled(BEN, "7A", "2027-09-01"), left(LEAVER)]
-    september = brought_up_to_date(june, signed)
+    september = refresh_draft(june, signed)
     assert (september.steps, september.overtaken) == ({}, (BEN.pseudonym,))
 
 
 def test_a_newcomer_who_was_added_by_hand_is_not_expected_any_more() -> None:
     june = listed([ADA], "Goosefeather Gus;7A;N1", "Byron Ada;7A;N2", "Wren Ida;7A").draft
     added = [pupil("Goosefeather Gus", "7A", "2027-08-20", "7A-001"), pupil("Wren Ida", "7A", "2027-08-20")]
-    assert brought_up_to_date(june, [ADA, *added]).newcomers == (
+    assert refresh_draft(june, [ADA, *added]).newcomers == (
         ExpectedChild("Byron Ada", "7A", "N2", "", "", "7"),
     )
 
@@ -147,7 +147,7 @@ def test_a_second_number_says_which_namesake_moves() -> None:
     pupils = [ADA, pupil("Byron Ada", "7B").with_second_number("004103")]
     for columns in ("name class local_id", "name class second_number"):
         rows = rows_of(columns, ["Byron Ada;8C;004103"])
-        draft = with_class_list(brought_up_to_date(EMPTY, pupils), register_of(pupils), rows).draft
+        draft = with_class_list(refresh_draft(EMPTY, pupils), register_of(pupils), rows).draft
         assert draft.steps == {ADA.pseudonym: Step("8A"), pupils[1].pseudonym: Step("8C")}
 
 
@@ -186,7 +186,7 @@ def test_a_day_in_a_class_list_is_used_or_named() -> None:
 
 def test_a_list_of_leavers_names_the_classmates_whom_it_lacks() -> None:
     pupils = [ADA, LEAVER, pupil("Thistle Dev", "11A")]
-    draft, register = brought_up_to_date(EMPTY, pupils), register_of(pupils)
+    draft, register = refresh_draft(EMPTY, pupils), register_of(pupils)
     lines = [f"{ADA.local_id};transferred;2027-08-15", f"{LEAVER.local_id};completed;2027-07-20"]
     result = with_leavers(draft, register, rows_of("local_id exit_type date", lines))
     assert result.draft.steps == {
@@ -204,7 +204,7 @@ def test_a_list_of_leavers_names_the_classmates_whom_it_lacks() -> None:
 
 def test_a_pupil_who_has_moved_up_already_needs_a_later_day_from_a_person() -> None:
     moved = enrolled(ADA, "8A", "2027-09-01")
-    assert brought_up_to_date(listed([moved], "Byron Ada;8B").draft, [moved]).order_fault(moved)
+    assert refresh_draft(listed([moved], "Byron Ada;8B").draft, [moved]).order_fault(moved)
     assert not listed([moved], "Byron Ada;8B;;2027-09-02").draft.order_fault(moved)
 
 

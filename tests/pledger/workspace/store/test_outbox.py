@@ -401,7 +401,7 @@ def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Se
 def test_a_node_cannot_make_us_drop_an_entry_for_which_it_gave_a_receipt(sender: Sender) -> None:
     """The node has called the entry lost and has refused it. Now it calls the records recorded already."""
     [stored] = sender.sign(2)
-    sender.outbox.let_wait([refused(accepted(stored, b"receipt"), "lost")])
+    sender.outbox.requeue([refused(accepted(stored, b"receipt"), "lost")])
     sender.send(repetition(hashes(stored.records)))
     [kept] = sender.outbox.entries()
     assert (kept.state, kept.receipt, kept.records) == ("refused", b"receipt", stored.records)

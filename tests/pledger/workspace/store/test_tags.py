@@ -138,7 +138,7 @@ def test_a_refused_entry_withdraws_nothing_until_it_waits_again(watched: Watched
     assert box.which_taken_back({fact}) == {fact}
     box.update(refused(stored, "why"))
     assert box.which_taken_back({fact}) == watched.outbox().which_taken_back({fact}) == set()
-    box.let_wait([refused(stored, "why")])
+    box.requeue([refused(stored, "why")])
     assert box.which_taken_back({fact}) == {fact}
     box.drop(stored)
     assert box.which_taken_back({fact}) == set()
