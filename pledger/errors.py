@@ -12,23 +12,34 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
 
+_Error = TypeVar("_Error", bound=LedgerError)
+
+
+def with_advice(error: _Error, code: str) -> _Error:
+    """Return ``error`` with the code under which ``cli.terminal.advice`` has a command or option to suggest.
+
+    Messages name no commands or options, because they also reach pages and programs.
+    """
+    error.advice_code = code
+    return error
+
 
 class Usage(Malformed):
-    """The command cannot be run with the typed arguments. The message says what to type instead."""
+    """The arguments are not valid for this operation. The message says what to change."""
 
 
 class OtherCopy(Usage):
     """Another copy of an agency's node answers at one of the agency's addresses."""
 
     def __init__(self, agency: str, url: str) -> None:
-        """Keep the address at which the copy answers."""
         super().__init__(
-            "another copy of the node of {agency} answers at {url}, and two copies must never both record. "
-            "Staff and agencies reach that copy, so keep it, and do not run this one. If this one is to "
-            "replace it, stop that copy first",
+            "another copy of the node of {agency} is running at {url}, and two copies must never both write "
+            "to the log. Staff and other agencies connect to that copy, so keep it and do not start this "
+            "one. To replace it with this one, stop it first",
             agency,
             url,
         )
@@ -36,7 +47,7 @@ class OtherCopy(Usage):
 
 
 class Undone(LedgerError):
-    """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
+    """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 
 
 class NoWorkspace(Undone):
@@ -75,10 +86,9 @@ class DamagedWorkspace(StoreError):
     """The database of a workspace has content that this program did not write with this staff key."""
 
     def __init__(self, path: Path, detail: object) -> None:
-        """Name the file, the damaged part, and the ways back."""
         super().__init__(
-            "{path} is damaged, or from another staff key or version ({detail}). Put your "
-            "newest backup back, or take names and records from a colleague",
+            "{path} is damaged, or was written with another staff key or program version ({detail}). "
+            "Restore your newest backup, or get the names and records from a colleague",
             path,
             detail,
         )
@@ -105,7 +115,7 @@ INVALID = "field.invalid"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExistingRecord:
-    """The record that states a fact already."""
+    """The record that already states the same fact as a new record."""
 
     hash: bytes
     signer: bytes | None = None
@@ -164,8 +174,7 @@ class UnreadableSource(LedgerError):
     """The source of a feed is empty, or cannot be read as a whole. Nothing was signed."""
 
     def __init__(self, source: str, why: str) -> None:
-        """Name the source, and the reason for the refusal."""
-        super().__init__("nothing was taken from the source {source}: {why}", source, why)
+        super().__init__("nothing was imported from the source {source}: {why}", source, why)
 
 
 class ListRefused(LedgerError):
@@ -185,9 +194,10 @@ class RowsLeftOut(LedgerError):
     """Some rows were left out while the others were signed."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
-        """Create the error from the problems of all rows that were left out."""
         count = len({problem.where for problem in problems})
-        super().__init__("{count} place was left out", count, plural="{count} places were left out")
+        super().__init__(
+            "{count} row or cell was not imported", count, plural="{count} rows or cells were not imported"
+        )
         self.problems = tuple(problems)
 
 

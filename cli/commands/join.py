@@ -39,10 +39,10 @@ from pledger.workspace.sync.joining import (
     CheckedNode,
     ask_for_rights,
     checked_node,
+    fetch_key_status,
     invitation_for,
     invited_unit,
     make_joined_workspace,
-    standing_of,
 )
 
 AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
@@ -145,7 +145,7 @@ def _join_as_staff(
     else:
         workspace, node = _reconnect(open_workspace(home), typed, school, issuer)
         with output.progress() as progress:
-            standing = standing_of(workspace, node, progress, output.remark)
+            standing = fetch_key_status(workspace, node, progress, output.remark)
         if standing == "revoked":
             raise Conflict(
                 "the key in {home} has been permanently revoked. For the next steps, type: pledger staff "
@@ -167,7 +167,7 @@ def _reconnect(
     """Fetch the node's keys and rosters into a workspace; raise `Conflict` if it is another school's."""
     settings = workspace.settings
     if (school or issuer) and unit_of(school, issuer) != (settings.unit, settings.is_issuer):
-        raise Conflict("{home} has a staff key already; name another folder with --home", workspace.home)
+        raise Conflict("{home} already contains a staff key: choose another folder", workspace.home)
     with workspace.locked():
         node = checked_node(invitation_for(workspace, typed))
         return connect_workspace(workspace, node.source, node.target, node.versions), node

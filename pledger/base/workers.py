@@ -39,7 +39,6 @@ CHUNK = 32
 
 @cache
 def _threads() -> ThreadPoolExecutor:
-    """Return the pool of threads, which is created at the first call."""
     return ThreadPoolExecutor(CORES, thread_name_prefix="verify")
 
 
@@ -52,7 +51,7 @@ def verify_many(batch: Sequence[crypto.SignedMessage]) -> list[bool]:
 
 
 def judge_soon(leaves: Sequence[bytes]) -> Judge:
-    """Start judging the leaves of a bundle in a thread; return a function that waits for the result."""
+    """Start checking the leaves of a bundle in a thread; return a function that waits for the result."""
     return _threads().submit(judge_plain_leaves, leaves).result
 
 
@@ -123,7 +122,7 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
         from distributed import Client  # takes half a second, and few auditors have Dask
     except ImportError:
         raise MissingData(
-            "--dask needs Dask: pip install distributed (or: pipx inject portfolio-ledger distributed)"
+            "Dask is not installed: pip install distributed (or: pipx inject portfolio-ledger distributed)"
         ) from None
     try:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
@@ -145,5 +144,5 @@ def _check_workers(client: Client, address: str) -> None:
     for worker, answer in versions.items():
         if answer != VERSION:
             raise MissingData(
-                "the worker {worker} has no pledger {version}: install it there", worker, VERSION
+                "the Dask worker {worker} does not have pledger {version}: install it there", worker, VERSION
             )

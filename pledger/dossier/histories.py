@@ -1,4 +1,4 @@
-"""Compares the histories of a log that several static trees hold, by their checkpoints and hash tiles."""
+"""Compares the histories of a log in different copies of a ledger, using their checkpoints and hash tiles."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class TileReader:
         path = replace(self.log, file=Tile(level=level, index=index, width=width))
         data = self._tiles.get(path) or read_file(self.source, path)
         if data is None or len(data) != width * HASH_BYTES:
-            raise MissingData("{path} is not there", format_tree_path(path))
+            raise MissingData("{path} is missing", format_tree_path(path))
         self._tiles[path] = data
         return split_tile(data, width)[first : first + count]
 
@@ -71,7 +71,8 @@ class PublishedBranch:
         return self.has_state(other.checkpoint.size, other.checkpoint.root)
 
     def has_state(self, size: int, root: bytes) -> bool:
-        """Return whether the first ``size`` leaves have this root. The full size costs no read."""
+        """Return whether the first ``size`` leaves have this root. No tiles are read if ``size`` is the whole
+        branch."""
         end = self.checkpoint
         if size >= end.size or not size:
             return not size or (size, root) == (end.size, end.root)
@@ -104,7 +105,9 @@ class PublishedBranch:
             progress(str(state.origin), state.size, self.checkpoint.size)
             yield state, judged
         if (state.size, state.tree.root()) != (self.checkpoint.size, self.checkpoint.root):
-            raise VerificationError("{origin} does not continue what was checked before", state.origin)
+            raise VerificationError(
+                "the log {origin} is inconsistent with the part that was checked earlier", state.origin
+            )
 
     def contradicts(self, other: PublishedBranch) -> bool:
         """Return whether neither branch continues the other."""
@@ -131,8 +134,8 @@ def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
 def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:
     """Return the error for two branches that contradict each other."""
     return VerificationError(
-        "{origin} has two histories: one of {size} entries with root {root}, and one of {other_size} with "
-        "root {other_root}",
+        "the log {origin} has forked: one history has {size} entries and root hash {root}, the other has "
+        "{other_size} entries and root hash {other_root}",
         one.checkpoint.origin,
         one.checkpoint.size,
         one.checkpoint.root.hex(),
@@ -142,9 +145,9 @@ def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationE
 
 
 def left_behind(branch: PublishedBranch) -> VerificationError:
-    """Return the error for a branch that a tree lacks although it has a later era."""
+    """Return the error for a branch whose entries are missing from a source that already has a later era."""
     return VerificationError(
-        "{origin} had {size} entries with root {root}, and a later era goes on without some of them",
+        "the log {origin} had {size} entries with root hash {root}, but a later era has dropped some of them",
         branch.checkpoint.origin,
         branch.checkpoint.size,
         branch.checkpoint.root.hex(),

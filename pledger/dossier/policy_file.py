@@ -1,4 +1,4 @@
-"""Reads the file that names outside witnesses, for a node and for an auditor."""
+"""Reads the policy file that lists external witnesses, for a node or an auditor."""
 
 from __future__ import annotations
 
@@ -19,5 +19,9 @@ def read_witnesses(path: Path) -> Policy:
     except Malformed as error:
         raise Malformed("{path}: {problem}", path, error) from None
     if policy.quorum == NO_QUORUM:
-        raise Malformed("{path}: its quorum is none: name a witness or a group there", path)
+        raise Malformed(
+            '{path}: the policy says "quorum none", so it requires no cosignature: name a witness or a '
+            "group as the quorum",
+            path,
+        )
     return policy

@@ -1,4 +1,4 @@
-"""Requests to join a ledger, and the procedures by which they and the votes on them travel.
+"""Requests to join a ledger, and the procedures that send and fetch these requests and the votes on them.
 
 ::
 
@@ -6,9 +6,9 @@
     body      = canonical [ledger id, hash of the newest roster, last day, key, applicant]
     applicant = ["staff", agency, unit, 0 or 1 (an issuer)] | ["agency", id, title, url] | ["recovery"]
 
-The applicant leaves the request at a node, and reads its check code to the person who admits. The code finds
-the request, and proves it: the node is only a letter box, and a request gives no rights. The roster hash
-shows that the applicant's invitation was true.
+The applicant uploads the request to a node, and reads its check code aloud to the person who admits
+applicants. The code both identifies and authenticates the request: the node only stores it, and a request
+gives no rights. The roster hash shows that the applicant's invitation was genuine.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ VOTES_PATH = "/v1/votes"
 JOIN_BYTES_MAX = 1200
 """Longest request: the longest title and address take some 800 bytes."""
 JOIN_DAYS = 14
-"""Days for which a request holds. Several agencies have to fetch their root keys from their safes."""
+"""Days for which a request is valid. Several agencies have to fetch their root keys from their safes."""
 LABEL = b"pledger/join/v1\n"
 _RECOVERY_LABEL = b"pledger/recovery/v1\n"
 
@@ -72,7 +72,7 @@ class JoinRequest:
     ledger_id: bytes
     roster_hash: bytes
     last_day: int
-    """Last day on which the request holds, since 1970."""
+    """Last day on which the request is valid, since 1970."""
     key: bytes
     applicant: Applicant
 
@@ -88,14 +88,17 @@ class JoinRequest:
         return format_code(hashlib.sha256(LABEL + self.raw).digest())
 
     def check_current(self, rosters: Sequence[Roster], today: int) -> None:
-        """Raise `VerificationError` unless the request is for this chain of rosters, and holds ``today``."""
+        """Raise `VerificationError` unless the request is for this chain of rosters, and is valid
+        ``today``."""
         if self.ledger_id != rosters[0].hash or all(one.hash != self.roster_hash for one in rosters):
             raise VerificationError(
-                "the request was made with an invitation to another ledger, or to another history of it"
+                "the request to join was made with an invitation to another ledger, or to a conflicting "
+                "history of this ledger"
             )
         if not today <= self.last_day <= today + JOIN_DAYS + 1:  # the two clocks may be on different days
             raise VerificationError(
-                "the request has expired, or a clock is wrong: the applicant has to join again"
+                "the request to join has expired, or a computer's clock is wrong: the applicant has to make "
+                "a new request"
             )
 
 
@@ -128,11 +131,11 @@ def parse_join_request(raw: bytes) -> JoinRequest:
                         key=key,
                         applicant=_parse_applicant(applicant),
                     )
-    raise Malformed("this is no request to join")
+    raise Malformed("this is not a valid request to join")
 
 
 def post_join_request(request: JoinRequest) -> Procedure[None]:
-    """Leave a request at a node. Leaving it again does no harm."""
+    """Upload a request to join to a node. Repeating this is harmless."""
     check_answer((yield Request(method="POST", path=JOIN_PATH, body=request.raw, media_type=TEXT)))
 
 
@@ -149,7 +152,7 @@ def fetch_join_request(check_code: str) -> Procedure[JoinRequest | None]:
     request = parse_join_request(response.body)
     if request.check_code != check_code:
         raise VerificationError(
-            "the node shows a request that has another check code than {code}", check_code
+            "the node returned a request to join that does not match the check code {code}", check_code
         )
     return request
 
@@ -186,4 +189,4 @@ def _parse_applicant(value: codec.Value) -> Applicant:
             return NewMember(agency=check_name(agency, "agency"), title=title, url=url)
         case ["recovery"]:
             return RecoveryHolder()
-    raise Malformed("this is no request to join")
+    raise Malformed("this is not a valid request to join")

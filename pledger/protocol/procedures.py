@@ -77,7 +77,7 @@ def parse_names(raw: bytes, count_max: int) -> list[bytes]:
     match codec.decode(raw, bytes_max=count_max * (_NAME_BYTES + 2) + 16):
         case [1, [*names]] if all(isinstance(name, bytes) and len(name) == _NAME_BYTES for name in names):
             return names[:count_max]
-    raise Malformed("a list of names has 32 bytes for each")
+    raise Malformed("invalid list of ids: each id must be 32 bytes long")
 
 
 def submit(submission: bytes) -> Procedure[bytes]:
@@ -127,7 +127,7 @@ def fetch_cards() -> Procedure[tuple[bytes, bool]]:
 
 
 def post_card(card_entries: bytes) -> Procedure[None]:
-    """Offer a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
+    """Send a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
     check_answer((yield Request(method="POST", path=CARD_PATH, body=card_entries, media_type=TEXT)))
 
 
@@ -173,7 +173,9 @@ def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
     if response.status == 404:
         return None
     if response.status == NO_SUCH_RANGE:
-        raise VerificationError("{path} has fewer bytes than the {offset} that are here", path, offset)
+        raise VerificationError(
+            "{path} on the server is shorter than the {offset} bytes already downloaded", path, offset
+        )
     check_answer(response)
     if len(response.body) > bytes_max:
         raise Malformed("{path} is too large", path)
@@ -268,7 +270,6 @@ class MissingTile(Exception):
     """Says which tile a proof needs next. `fetch_consistency` fetches the tile and tries again."""
 
     def __init__(self, tile: Tile) -> None:
-        """Name the tile of hashes that must be fetched."""
         super().__init__(tile)
         self.tile = tile
 
@@ -279,7 +280,6 @@ class FetchedTiles:
     level_bits = LEVEL_BITS
 
     def __init__(self, size: int) -> None:
-        """Begin without tiles, for a Merkle tree of ``size`` leaves."""
         self._size = size
         self._tiles: dict[Tile, list[bytes]] = {}
 

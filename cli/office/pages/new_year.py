@@ -38,7 +38,7 @@ from pledger.workspace.pupils.new_year import (
     usual_step,
     write_draft,
 )
-from pledger.workspace.recording.plan import make_plan, record_plan, send_first
+from pledger.workspace.recording.plan import flush_outbox, make_plan, record_plan
 from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.register import PupilNames, Register
 from pledger.workspace.sync.session import Session
@@ -238,7 +238,7 @@ def _propose_steps(
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
     if faults:
         return refuse(shown, *faults)
-    if not are_leaving and send_first(session) and not session.outbox.waiting():
+    if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, Move(drafts=drafts))
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
     plan = make_plan(session, numbered, offline=False, again=True)
@@ -300,7 +300,7 @@ def _propose_newcomers(
         faults = (f"{names.get(problem.cell, '')}: {problem_text(problem)}" for problem in plan.problems)
         return refuse(shown, *faults)
     notes = [
-        f"{child.pupil.name}: {child.text or say('enrolled already')}"
+        f"{child.pupil.name}: {child.text or say('already enrolled')}"
         for child in enrolment.children
         if child.text or not child.is_chosen
     ]

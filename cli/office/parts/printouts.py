@@ -63,7 +63,7 @@ IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
 THE_SCHOOL = Sentence("the school")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
 
-WISHES = (
+DISPUTES = (
     Sentence("What I want done with my child's records (tick one)"),
     Sentence("Do not show them to anyone outside the school."),
     Sentence("Erase records that are not required by law. Which kinds, and for which years:"),
@@ -131,5 +131,5 @@ def wish_sheet(
 
 def blank_form(pupil: Pupil) -> PrintedSheet:
     """Build the empty paper form on which a pupil's family ticks and signs a request, such as an erasure."""
-    parts = (("wishes", WISHES), ("lines", SIGNED), ("", KNOW))
+    parts = (("wishes", DISPUTES), ("lines", SIGNED), ("", KNOW))
     return PrintedSheet(pupil=pupil, number=pupil.local_id, parts=parts)

@@ -52,7 +52,7 @@ _KINDERGARTEN = {
         "If a child moves to a different group or leaves, open their group below, and fill in only that "
         "child's row."
     ),
-    "each class needs its next class, or else has to leave: fill in the empty rows": Sentence(
+    "for each class, enter its next class or mark it as leaving: fill in the empty rows": Sentence(
         "each group must either move to a next group or leave: fill in the empty rows"
     ),
     "Your child's marks and awards: see for yourself": Sentence("Your child's records: see for yourself"),

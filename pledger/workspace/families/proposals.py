@@ -1,9 +1,9 @@
-"""Reads the proposals that wait at the school's desk, and signs or declines them.
+"""Reads the achievements that families have proposed to the school, and signs or declines them.
 
-Neither the family nor the node is trusted. The pupil is the one whom the node names, and never one whom the
-sealed content names. What is signed is made from a `ReceivedProposal`, which does not change after the clerk
-has seen it. A photo is the evidence for a single record, so no proposal can be recorded twice: neither after
-a crash, nor for another child.
+Neither the family nor the node is trusted. The pupil is taken from the node's answer, never from the
+encrypted content. The signed record is made from a `ReceivedProposal`, which does not change after the clerk
+has seen it. A photo can be the evidence for only one record, so no proposal can be recorded twice: neither
+after a crash, nor for another child.
 """
 
 from __future__ import annotations
@@ -43,15 +43,17 @@ _ALIKE = 0.7
 
 _UNREADABLE = Sentence("This proposal cannot be opened, or its photo is not a usable picture. Decline it.")
 _UNKNOWN_PUPIL = Sentence(
-    "This computer does not know the pupil. Get the class register from your colleague, or decline it."
+    "The pupil is not in the class register on this computer. Get the class register from your colleague, "
+    "or decline the proposal."
 )
 _OTHER_FAMILY = Sentence(
-    "This proposal was written with another slip than the server says, so it cannot be signed. Decline it. "
-    "If this happens again, tell your agency."
+    "The slip named in this proposal does not match the sender reported by the server, so the proposal "
+    "cannot be signed. Decline it. If this happens again, tell your agency."
 )
 _OTHER_PUPIL = Sentence("The same photo is already recorded for another pupil, so it cannot be signed again.")
 _GONE = Sentence(
-    "this proposal no longer waits: the family has taken it back, or it was answered. Nothing was done"
+    "this proposal is no longer pending: the family has withdrawn it, or it has already been answered. "
+    "Nothing was changed"
 )
 
 
@@ -75,7 +77,7 @@ class ReceivedProposal:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inbox:
-    """The oldest proposals that wait for this key, and the slips that it has muted."""
+    """The oldest pending proposals for this key, and the slips whose proposals are blocked."""
 
     proposals: Sequence[ReceivedProposal] = ()
     muted: Sequence[tuple[bytes, str]] = ()
@@ -87,7 +89,8 @@ class SignedProposal(NamedTuple):
 
     result: SubmitResult
     answer: Literal["told", "not_told", "gone"]
-    """``gone``: the proposal had stopped waiting while it was signed."""
+    """Whether the family was notified; ``gone`` if the proposal was no longer pending after it had been
+    signed."""
 
 
 def fetch_inbox(session: Session) -> Inbox:
@@ -106,7 +109,7 @@ def _fetch(session: Session, proposal: bytes) -> SealedProposal | None:
 
 
 def _ask_about(session: Session, action: str, **arguments: Any) -> dict[str, Any] | None:
-    """Send a request about a proposal; return None if it no longer waits for this key."""
+    """Send a request about a proposal; return None if the proposal is no longer pending for this key."""
     try:
         return session.ask(partial(ask_staff, action, arguments))
     except ProblemAnswer as refusal:
@@ -191,12 +194,12 @@ def draft_proposal(
 
 
 def _check_can_sign(session: Session, received: ReceivedProposal) -> Pupil:
-    """Judge a proposal again by the records as they are now, and return its pupil."""
+    """Check again, against the current records, that a proposal can be signed; return its pupil."""
     now = _open(session, received.sent)
     if now.fault or now.pupil is None:
         raise Usage(now.fault)
     if now.signed is not None:
-        raise Usage("this proposal was signed before, so nothing was signed now: open the inbox again")
+        raise Usage("this proposal has already been signed, so it was not signed again: reopen the inbox")
     return now.pupil
 
 
@@ -213,8 +216,8 @@ def sign_proposal(
         raise Usage(_GONE)
     if present != received.sent:
         raise Usage(
-            "the server now shows another pupil or photo for this proposal than before, so nothing was "
-            "signed. Tell your agency"
+            "the pupil or photo of this proposal has changed on the server since you opened it, so nothing "
+            "was signed. Tell your agency"
         )
     _check_can_sign(session, received)
     session.offer_scans([received.photo])
@@ -234,7 +237,7 @@ def tell_recorded(session: Session, received: ReceivedProposal) -> None:
     catch_up(session, "send")
     signed = _open(session, received.sent).signed
     if signed is None or signed.state == "waiting":
-        raise Usage("the server does not have this record yet, so the family was not told")
+        raise Usage("the server has not received this record yet, so the family was not notified")
     if not _answer(session, received, record=signed.record.hash):
         raise Usage(_GONE)
 
@@ -251,6 +254,6 @@ def _answer(session: Session, received: ReceivedProposal, *, reason: str = "", r
 
 
 def set_muted(session: Session, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
-    """Decline all proposals of a slip from now on, or take them again."""
+    """Block all future proposals from a slip, or allow them again."""
     if _ask_about(session, "mute", pseudonym=pseudonym, slip=slip, is_muted=int(is_muted)) is None:
         raise Usage("this computer no longer receives the school's proposals, so nothing was changed")

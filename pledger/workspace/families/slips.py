@@ -102,7 +102,7 @@ def make_slips(
             "holder": holder,
             "scope": scope,
             "made_by": "agency",
-            "who": _who(pupil, seed).hex(),
+            "who": _name_hash(pupil, seed).hex(),
         }
         draft = typed_draft(writer, KEY_KIND, pupil.local_id, cells, pupil.local_id)
         drafts.append(draft._replace(slip_signature=signature))
@@ -131,7 +131,7 @@ def make_slips(
             continue
         key, entered = slip_key(seed).public_key, EnteredRequest()
         if is_further:
-            details = {"holder": holder, "scope": scope, "who": _who(pupil, seed)}
+            details = {"holder": holder, "scope": scope, "who": _name_hash(pupil, seed)}
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
         link = f"{url}{PAGE}#{seed.hex()}+{encode_name(pupil.name)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
@@ -161,7 +161,7 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
 
 
 def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
-    """Remove ``numbers`` from the workspace's list of families' access slips that are not printed yet."""
+    """Remove ``numbers`` from the workspace's list of slips that are not printed yet."""
     UNPRINTED.write(session.store, UNPRINTED.read(session.store).difference(numbers))
 
 
@@ -181,7 +181,7 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
     ]
 
 
-def _who(pupil: Pupil, seed: bytes) -> bytes:
+def _name_hash(pupil: Pupil, seed: bytes) -> bytes:
     """Hash a pupil's name with a secret from the access slip's ``seed``, so that the slip's record does not
     reveal the name."""
     return name_hash(pupil.name, name_secret(seed))
@@ -202,13 +202,17 @@ def address_for_families(session: Session) -> str:
     cards, target = session.follow().cards, session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None
     if card is None or card.number < target.card:
-        raise Usage("no slip is printed: the node does not show the newest card that its agency has signed")
+        raise Usage(
+            "slips cannot be printed: the node did not provide its agency's newest card, which has the "
+            "address for families"
+        )
     for url in sorted(card.urls, key=is_on_loopback):
         if urlsplit(url).scheme == "https" or is_on_loopback(url):
             return url.rstrip("/")
     signed = ", ".join(card.urls) or "-"
     raise Usage(
-        "no slip is printed: families need an address with https://, and the agency has signed {urls}", signed
+        "slips cannot be printed: families need an https:// address, but the agency's card lists only {urls}",
+        signed,
     )
 
 

@@ -13,7 +13,7 @@ from pledger.drafts.rows import Draft, WriterContext, make_records
 from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import say
 from pledger.workspace.model.pupil import LEVEL, VOCATIONAL, Pupil, class_fault, some_of, stage_of
-from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, make_plan, send_first
+from pledger.workspace.recording.plan import ListPlan, fetch_verdicts, flush_outbox, make_plan
 from pledger.workspace.recording.submit import typed_draft
 from pledger.workspace.sync.session import Session
 
@@ -71,8 +71,8 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
     ]
     if changed:
         text = say(
-            "somebody else has changed the enrolment since: {names}. Take over that colleague's lists "
-            "(Settings, Colleagues), then move the pupils up again",
+            "a colleague has changed the enrolment of these pupils in the meantime: {names}. Get that "
+            "colleague's lists (Settings, Colleagues), then move the pupils up again",
             some_of(changed),
         )
         raise ListRefused([CellProblem(file=say("Move up"), text=text)])
@@ -80,7 +80,7 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
 
 def plan_move(session: Session, move: Move) -> ListPlan:
     """Check the enrolments of a move here and at the node. Nothing is signed."""
-    if send_first(session) and not session.outbox.waiting():
+    if flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, move)
     return make_plan(session, move.drafts, offline=False, again=True)
 
@@ -93,7 +93,7 @@ def is_unusual(pupil: Pupil, move: Draft) -> bool:
     return steps not in (0, 1)
 
 
-def doubts_about(session: Session, move: Move) -> list[str]:
+def warnings_about_move(session: Session, move: Move) -> list[str]:
     """Return warnings about pupils whose move to another class is unusual (`is_unusual`)."""
     odd = dict[tuple[str, str], list[Draft]]()
     for draft in move.drafts:

@@ -108,7 +108,6 @@ def default_level(register: Register, class_name: str) -> str:
 
 
 def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[str, object]:
-    """Return the values of a child by the cells of a class list."""
     since, level = newcomer.since, newcomer.class_level
     level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
     optional = {"class_level": level_text, SECOND_NUMBER: newcomer.second_number}
@@ -142,5 +141,5 @@ def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[Ce
 
 def _as_changed(given: str, text: str) -> str:
     if given != text == unicodedata.normalize("NFC", given):  # the two look alike
-        return Sentence("has accents as separate characters: give it in the Unicode form NFC")
-    return Sentence("can be recorded only as {text}: give that value", repr(text))
+        return Sentence("the text has accents as separate characters: convert it to Unicode form NFC")
+    return Sentence("this value can be recorded only as {text}: use that spelling", repr(text))

@@ -23,12 +23,14 @@ def join_stays(session: Session, earlier: Pupil, later: Pupil) -> None:
 
 
 def separate_stay(session: Session, earlier: Pupil) -> None:
-    """Note that a pupil who has left is not the child to whom the class register had joined her."""
+    """Note that a former pupil is not the same child as the later pupil to whom the class register had linked
+    her."""
     _store(session, earlier, earlier.pseudonym)
 
 
 def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
-    """Return the pupils who had left when ``later`` was first enrolled, and are not joined to her yet."""
+    """Return the former pupils who could be the same child as ``later``: they left before, and are not linked
+    yet."""
     first_day = later.first_enrolment.day if later.first_enrolment else ""
     taken = {pupil.pseudonym for pupil in (later, *earlier_stays(pupils, later))}
     return [
@@ -39,7 +41,9 @@ def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
 def _store(session: Session, earlier: Pupil, returned_as: bytes) -> None:
     settled = session.settled.with_pupil(earlier.pseudonym)
     if settled is None or not settled.left:
-        raise Usage("the leaving of {name} has not reached the server yet: send it first", earlier.name)
+        raise Usage(
+            "the record that {name} has left has not reached the server yet: send it first", earlier.name
+        )
     session.save_pupils(
         [replace(settled, returned_as=returned_as, return_version=settled.return_version + 1)]
     )

@@ -131,7 +131,7 @@ class ListPlan:
     doubts: tuple[CellProblem, ...]
     """The doubts that were confirmed. Their records will be signed."""
     skipped: tuple[CellProblem, ...]
-    """The records that are left out because a family had them erased, if they count as no problem."""
+    """The records that are left out because a family had them erased. Filled only with ``skips_erased``."""
     verdicts: Verdicts | None
     """The node's verdicts; None if the node was not asked, or did not answer."""
     waiting: int = 0
@@ -173,7 +173,7 @@ def make_plan(
     confirmed = {*confirmed, FACT_WITHDRAWN} if again else confirmed
     records: Sequence[Record] = LazyRecords(drafts, os.urandom)
     verdicts = None
-    if drafts and not offline and (dry_run or send_first(session)):
+    if drafts and not offline and (dry_run or flush_outbox(session)):
         verdicts = fetch_verdicts(session, drafts, records)
     new_drafts, clashes, waiting = drafts, list[CellProblem](), 0
     if verdicts:
@@ -215,12 +215,12 @@ def make_judged_plan(
     confirmed: Collection[str] = (),
     skips_erased: bool = False,
 ) -> ListPlan:
-    """Return the same as `make_plan`, but raise `Unreachable` unless the node has judged the drafts."""
+    """Return the same as `make_plan`, but raise `Unreachable` unless the node has checked the drafts."""
     plan = make_plan(
         session, drafts, problems, offline=False, again=again, confirmed=confirmed, skips_erased=skips_erased
     )
     if drafts and plan.verdicts is None:
-        raise Unreachable("the node has not said what is recorded already, so nothing was signed")
+        raise Unreachable("the node could not be asked which records already exist, so nothing was signed")
     return plan
 
 
@@ -239,7 +239,10 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
         if waiting_record is None:
             new_drafts.append(draft)
         elif waiting_record.fields != draft.fields:
-            text = Sentence("is in the outbox with other content: correct it instead")
+            text = Sentence(
+                "this record is already waiting in the outbox with different values: correct that record "
+                "instead"
+            )
             clashes.append(
                 replace(
                     draft.problem("fact.waiting", text),
@@ -260,7 +263,7 @@ def _withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[tuple[Dra
     history = session.history()
     records = history.of_pupils({facts[fact].pseudonym for fact in withdrawn})
     live = {tags.fact_of(held.record) for held in records if history.is_live(held.record)}
-    reason = Sentence("signed here")
+    reason = Sentence("on this computer")
     return [(facts[fact], withdrawn_problem(facts[fact], reason)) for fact in sorted(withdrawn - live)]
 
 
@@ -306,7 +309,7 @@ def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[
     )
 
 
-def send_first(session: Session) -> bool:
+def flush_outbox(session: Session) -> bool:
     """Send the outbox's waiting entries before a new list is checked; return False and tell the user if
     sending stopped.
 

@@ -34,7 +34,7 @@ class Reason(Enum):
     """The school's records have not all reached this computer."""
     FAMILY_REQUEST = "family_request"
     UNPROVEN = "unproven"
-    """The node calls records destroyed, and has not shown why."""
+    """The node reports records as destroyed, but has given no proof that this was justified."""
     FORMER_SCHOOL = "former_school"
     EARLIER_STAY = "earlier_stay"
     """The pupil has left and come back, and the earlier stay has its own portfolio."""
@@ -52,7 +52,7 @@ class Gap:
     reason: Reason
     kinds: tuple[str, ...]
     is_of_period: bool = False
-    """Whether nothing is recorded only for the list's term or school year."""
+    """Whether "nothing recorded" applies only to the list's term or school year."""
 
 
 def achievement_kinds_of(record_schema: RecordSchema) -> tuple[str, ...]:
@@ -90,7 +90,7 @@ def find_gaps(
         Reason.NO_RIGHTS: [kind for kind in kinds if kind not in held],
         Reason.ONLY_OWN: own_only,
         Reason.ONLY_ISSUERS: readable if guests else [],
-        Reason.NOT_HERE: readable if not is_from_node and _are_outstanding(view, kept) else [],
+        Reason.NOT_HERE: readable if not is_from_node and _are_records_missing(view, kept) else [],
         Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
         Reason.UNPROVEN: [kind for kind in held if kind in unproven],
         Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
@@ -109,7 +109,7 @@ def lacks_own_records(gaps: Iterable[Gap]) -> bool:
     )
 
 
-def _are_outstanding(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
+def _are_records_missing(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
     """Return whether this computer has a pupil's name, but not all of the school's records about her.
 
     That is so while the node has yet to send them. From colleagues, records come in the order of signing, so

@@ -1,7 +1,8 @@
 """Brings a member of staff into a ledger: makes the workspace, and asks the registrar for rights.
 
 Every step can be repeated. The request is kept in the workspace, so its check code stays the same until the
-request expires. The node proves its keys and a grant without the log, so the log's length costs nothing.
+request expires. The node proves its keys and a grant without sending the log, so a long log does not slow
+this down.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
-from pledger.errors import Usage
+from pledger.errors import Usage, with_advice
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
 from pledger.protocol.join_request import (
@@ -53,13 +54,14 @@ from pledger.workspace.sync.checked_log import Warn, state_at_node
 from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
 from pledger.workspace.sync.public_log import ask_agency
 
-Standing = Literal["unknown", "granted", "revoked"]
-"""What the log says about a staff key. A grant may have ended."""
+KeyStatus = Literal["unknown", "granted", "revoked"]
+"""Whether the log has granted rights to a staff key, or revoked the key. A grant may have expired."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
-    """What a node has shown, checked from an invitation on: all that connects a workspace to the node."""
+    """A node's rosters and cards, verified against an invitation: all that a workspace needs to connect to
+    it."""
 
     source: Source
     """The files of the rosters."""
@@ -76,29 +78,36 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
         rosters = invitation.read_rosters(files)
         agency, cards = ask_agency(client), client.run(read_cards(rosters, invitation.ledger_id))
     if agency not in cards.newest:
-        raise MissingData(
-            "the node shows no card of {agency} by its present root key: that agency can find out why with "
-            "`pledger node doctor`",
-            agency,
+        raise with_advice(
+            MissingData(
+                "the node has no card for {agency} that is signed with the agency's current root key: ask "
+                "that agency's operator to check its node",
+                agency,
+            ),
+            "node.not_ready",
         )
     target = target_of(cards, agency, invitation.ledger_id, invitation.url)
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
 
 
-def standing_of(workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn) -> Standing:
-    """Return what the log says about the workspace's key. The log is read only if no receipt decides."""
+def fetch_key_status(
+    workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn
+) -> KeyStatus:
+    """Return whether the workspace's key is granted, revoked or unknown. Reads the log only if no receipt
+    proves it."""
     key = workspace.public_key()
     with HttpClient(node.target.url) as client:
-        if standing := client.run(_proven_standing(key, node)):
+        if standing := client.run(_proven_status(key, node)):
             return standing
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
     return "revoked" if key in authority.revoked else "granted" if key in authority.grants else "unknown"
 
 
-def _proven_standing(key: bytes, node: CheckedNode) -> Procedure[Standing | None]:
-    """Judge the entry that the node shows as its last about a key; None unless a present registrar signed it.
+def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]:
+    """Return a key's status from the receipt of its last grant or revocation; None unless a current registrar
+    signed that.
 
-    Only "unknown" is the node's word. It gives no rights.
+    Only "unknown" is accepted from the node without proof, because it gives no rights.
     """
     try:
         receipt = yield from fetch_key_receipt(key)
@@ -162,8 +171,8 @@ def _check_agency(target: Target, roster: Roster) -> None:
     owners = [name for name, url in roster.urls.items() if url.rstrip("/") == target.url.rstrip("/")]
     if owners and target.agency not in owners:
         raise VerificationError(
-            "the roster has {url} as the address of {owner}, but {agency} answers there: tell the agency "
-            "that has invited you",
+            "the roster lists {url} as the address of {owner}, but the node there belongs to {agency}: tell "
+            "the agency that invited you",
             target.url,
             owners[0],
             target.agency,
@@ -179,13 +188,21 @@ def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
     if is_invitation(typed):
         invitation = parse_invitation(typed)
         if invitation.ledger_id != workspace.ledger_id:
-            raise Usage(
-                "{home} belongs to another ledger than this invitation: name another folder with --home",
-                workspace.home,
+            raise with_advice(
+                Usage(
+                    "the workspace {home} and this invitation belong to different ledgers: choose another "
+                    "folder",
+                    workspace.home,
+                ),
+                "workspace.other_folder",
             )
         return invitation
     if not workspace.database_path.exists():
-        raise Usage("{home} has no roster: give the whole invitation from the agency", workspace.home)
+        raise Usage(
+            "the workspace {home} has no roster, so an address is not enough: enter the full invitation "
+            "from the agency",
+            workspace.home,
+        )
     url = typed or workspace.settings.url
     return Invitation(url=url, ledger_id=workspace.ledger_id, roster_hash=workspace.rosters()[-1].hash)
 

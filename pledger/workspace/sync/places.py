@@ -49,7 +49,7 @@ class ProvenPlace:
     checkpoint: Checkpoint
     is_certified: bool
     cosigned: tuple[str, ...]
-    """Agencies that have cosigned the checkpoint, or the opening of the later era that keeps the entry."""
+    """Agencies that have cosigned the checkpoint, or the opening of a later era that keeps the entry."""
     missing: tuple[str, ...]
     """The agencies of the roster that have not cosigned."""
 
@@ -80,7 +80,7 @@ class Cards:
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
             raise VerificationError(
-                "the node shows no card of {agency} by the root key that the roster names", origin
+                "the node has no card for {agency} that is signed with the root key in the roster", origin
             )
         return verifier_of(str(origin), era_keys.card.log_key)
 
@@ -176,21 +176,26 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
 
 
 def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> Procedure[ProvenPlace]:
-    """Check a receipt that the node of ``agency`` has just given; return the entry's place in the log.
+    """Check a receipt that the node of ``agency`` has just returned; return the entry's place in the log.
 
-    The receipt is for the era in which the entry stands. The key of an era that is over may be stolen, so its
-    receipt counts only if it is certified, or if a later era keeps the entry. Raises `VerificationError` or
-    `Malformed` for a false receipt.
+    The receipt is signed with the key of the entry's era. The key of an earlier era may have been stolen, so
+    such a receipt counts only if it is certified, or if a later era keeps the entry. Raises
+    `VerificationError` or `Malformed` for an invalid receipt.
     """
     place = judge_receipt(receipt, entry_id, cards)
     if place.origin.agency != agency:
-        raise VerificationError("it is of the log {origin}", place.checkpoint.origin)
+        raise VerificationError(
+            "the receipt belongs to another agency's log, {origin}", place.checkpoint.origin
+        )
     if place.is_certified or cards.logs_of(agency)[-1].name == place.checkpoint.origin:
         return place
     for later in cards.eras_keeping(place.origin, place.index):
         if (yield from _is_kept(place, later)):
             return place
-    raise VerificationError("it is of {origin}, and no later era keeps the entry", place.checkpoint.origin)
+    raise VerificationError(
+        "the receipt is from an earlier era ({origin}), and no later era has kept the entry",
+        place.checkpoint.origin,
+    )
 
 
 def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
@@ -220,7 +225,7 @@ def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace
 
 
 def _is_kept(place: ProvenPlace, later: EraKeys) -> Procedure[bool | None]:
-    """Return whether the node proves that a place lies in the history that a later era continues."""
+    """Return whether the node proves that an entry is in the part of the log that a later era has kept."""
     assert later.kept is not None
     kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
     return (yield from is_one_history(place.checkpoint, kept))
@@ -263,6 +268,5 @@ def _branches(origin: Origin) -> Procedure[list[str]]:
 
 
 def _with_cosigners(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
-    """Return the place with the agencies that have cosigned, and with the missing agencies."""
     missing = tuple(name for name in cards.roster.agencies if name not in names)
     return replace(place, cosigned=names, missing=missing)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pledger.errors import ListRefused
-from pledger.workspace.pupils.class_moves import doubts_about, move_pupils
+from pledger.workspace.pupils.class_moves import move_pupils, warnings_about_move
 from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
@@ -104,7 +104,7 @@ def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk
     before = clerk.register(), clerk.entries()
     for kind in ("new", "transfer", "re_entry", "next_year"):
         refused = clerk.type(*enrol(clerk, f"7a-02;Иноземцева Ярослава;{kind}"), "--yes", code=4).stderr
-        assert "Небывалов Тихон" in refused and "another number" in refused
+        assert "Небывалов Тихон" in refused and "a different number" in refused
         assert (clerk.register(), clerk.entries()) == before
 
 
@@ -247,7 +247,7 @@ def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
     ):
         with at_work(clerk) as session:
             pupils = [pupil for pupil in session.register.pupils.values() if pupil.class_name == "7а"]
-            asked = doubts_about(session, move_pupils(session, pupils, to, date))
+            asked = warnings_about_move(session, move_pupils(session, pupils, to, date))
         assert len(asked) == is_odd and all("7a-01, 7a-02" in doubt for doubt in asked)
 
 
@@ -285,7 +285,11 @@ def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Cle
     with pytest.raises(ListRefused) as refused:
         move_up(clerk, "8", "9", "2026-09-01")
     [problem] = refused.value.problems
-    assert "7a-02" in problem.text and "7a-01" not in problem.text and "Take over that" in problem.text
+    assert (
+        "7a-02" in problem.text
+        and "7a-01" not in problem.text
+        and "Get that colleague's lists" in problem.text
+    )
 
 
 def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:

@@ -169,7 +169,7 @@ def test_a_person_has_three_tries_for_the_passphrase(user: NewUser) -> None:
     assert "PLEDGER_PASSPHRASE does not unlock" in said and "The passphrase is wrong" not in said
     user.environment["PLEDGER_PASSPHRASE"] = None
     assert user.say("pupils", answers=["one", "two", PASSPHRASE]).count("The passphrase is wrong") == 2
-    assert "does not open it" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)
+    assert "does not unlock" in user.say("pupils", answers=["one", "two", "three", PASSPHRASE], code=1)
 
 
 def test_the_node_of_another_ledger_at_the_port_is_named(tmp_path: Path, nodes: Nodes) -> None:
@@ -223,7 +223,7 @@ def test_an_invitation_refuses_a_history_without_its_roster(user: NewUser, tmp_p
         assert (
             "VERIFIED" in said and "conflicting membership list" not in said and "An auditor must" not in said
         )
-        assert "a second history" in auditor.say("verify", *before, other, code=1)
+        assert "a conflicting history" in auditor.say("verify", *before, other, code=1)
 
 
 def test_verify_recognises_the_files_of_operators(user: NewUser, tmp_path: Path) -> None:

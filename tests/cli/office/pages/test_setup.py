@@ -73,7 +73,7 @@ def test_no_key_is_made_by_what_is_wrong(
     false = replace(parse_invitation(agency.invitation), roster_hash=bytes(32))
     for typed, told in (
         ({"invitation": str(false)}, "could not prove that it belongs to the ledger"),
-        ({"invitation": agency.invitation[:-3]}, "not a whole invitation"),
+        ({"invitation": agency.invitation[:-3]}, "incomplete or mistyped"),
         ({"again": "another horse"}, "do not match"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": ""}, "does not name your school"),
