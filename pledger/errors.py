@@ -12,20 +12,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
-
-_Error = TypeVar("_Error", bound=LedgerError)
-
-
-def with_advice(error: _Error, code: str) -> _Error:
-    """Return ``error`` with the code under which ``cli.terminal.advice`` has a command or option to suggest.
-
-    Messages name no commands or options, because they also reach pages and programs.
-    """
-    error.advice_code = code
-    return error
 
 
 class Usage(Malformed):

@@ -153,7 +153,9 @@ def _reconnect(
     """Fetch the node's keys and rosters into a workspace; raise `Conflict` if it is another school's."""
     settings = workspace.settings
     if (school or issuer) and unit_of(school, issuer) != (settings.unit, settings.is_issuer):
-        raise Conflict("{home} already contains a staff key: choose another folder", workspace.home)
+        raise Conflict(
+            "{home} already contains a staff key: choose another folder", workspace.home
+        ).with_advice("workspace.other_folder")
     with workspace.locked():
         node = checked_node(invitation_for(workspace, typed))
         return connect_workspace(workspace, node.source, node.target, node.versions), node

@@ -102,7 +102,9 @@ def open_first_workspace(
     if (clerk.home / KEY_FILE).exists():
         workspace = open_workspace(clerk.home)
         if (workspace.settings.ledger_id, workspace.settings.unit) != (settings.ledger_id, settings.unit):
-            raise Usage("{home} already contains a staff key: choose another folder", clerk.home)
+            raise Usage("{home} already contains a staff key: choose another folder", clerk.home).with_advice(
+                "workspace.other_folder"
+            )
         workspace.unlock(passphrase)
     else:
         workspace = make_workspace(clerk.home, settings, passphrase, os.urandom)

@@ -111,7 +111,7 @@ class SimulatedNetwork:
             async with asyncio.timeout(TIMEOUT_MAX_S + LONG_POLL_MAX_S):
                 return await asyncio.shield(machine.serve(request))
         except TimeoutError:
-            raise Unreachable(f"no answer from {SCHEME}{receiver}: it took too long") from None
+            raise Unreachable(f"no answer from {SCHEME}{receiver}: the request timed out") from None
 
     def _double(self, machine: ServingMachine, request: Request) -> None:
         """Deliver a request again later, and drop the second answer."""

@@ -40,7 +40,7 @@ CASES = [
 ORDINARY = [("england", "deputy_head", "school"), ("russia-0.1.0", "class_teacher", "school")]
 NOT_PRESSED = ("lock", "language", "quit")
 """Forms after which the walk could not go on."""
-FAULT = re.compile(r"record\.scope|outside your rights|no right to|has failed")
+FAULT = re.compile(r"record\.scope|outside your rights|no right to|has failed|internal error")
 """A refusal for lack of rights, or a failure of the program. A form that is sent empty may be refused."""
 
 

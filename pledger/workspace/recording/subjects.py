@@ -8,7 +8,7 @@ from ledger.schema.line import line_key, line_problem
 from pledger.drafts.cells import clean
 from pledger.drafts.curricula import similar_subject
 from pledger.drafts.wording import NameFinder, review_line
-from pledger.errors import Usage, with_advice
+from pledger.errors import Usage
 from pledger.workspace.store.subjects import DECISIONS, ListName, decide, read_lists
 from pledger.workspace.sync.session import Session
 
@@ -23,14 +23,11 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
     lists = read_lists(session.store)
     listed = lists.subject(text)
     if not is_apart and lists.is_new_subject(text) and (similar := similar_subject(text, lists.subjects)):
-        raise with_advice(
-            Usage(
-                "did you mean «{similar}»? «{subject}» looks like a misspelling, so it was not added",
-                similar,
-                text,
-            ),
-            "subject.similar",
-        )
+        raise Usage(
+            "did you mean «{similar}»? «{subject}» looks like a misspelling, so it was not added",
+            similar,
+            text,
+        ).with_advice("subject.similar")
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as «{name}»", listed)
     decide(session.store, "subject_title", [text], "apart" if listed else "listed", _now_ms(session))

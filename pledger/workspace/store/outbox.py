@@ -37,7 +37,7 @@ from ledger.records.record import Record, parse_record
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import pack, unpack
 from ledger.tlog.proof import parse_proof
-from pledger.errors import DamagedWorkspace, Usage, with_advice
+from pledger.errors import DamagedWorkspace, Usage
 from pledger.protocol.submission import Submission
 from pledger.workspace.model.pupil import Change, Pupil
 from pledger.workspace.store.database import (
@@ -575,7 +575,7 @@ def _prefix_error(prefix: str, count: int) -> Usage:
         )
     else:
         error = Usage("no record or entry in the outbox starts with {prefix}", prefix)
-    return with_advice(error, "outbox.prefix")
+    return error.with_advice("outbox.prefix")
 
 
 def accepted(

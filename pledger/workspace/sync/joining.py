@@ -28,7 +28,7 @@ from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
-from pledger.errors import Usage, with_advice
+from pledger.errors import Usage
 from pledger.protocol.environment import CancelSwitch
 from pledger.protocol.invitation import Invitation, invitation_to, is_invitation, parse_invitation
 from pledger.protocol.join_request import (
@@ -78,14 +78,11 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
         rosters = invitation.read_rosters(files)
         agency, cards = ask_agency(client), client.run(read_cards(rosters, invitation.ledger_id))
     if agency not in cards.newest:
-        raise with_advice(
-            MissingData(
-                "the node has no card for {agency} that is signed with the agency's current root key: ask "
-                "that agency's operator to check its node",
-                agency,
-            ),
-            "node.not_ready",
-        )
+        raise MissingData(
+            "the node has no card for {agency} that is signed with the agency's current root key: ask "
+            "that agency's operator to check its node",
+            agency,
+        ).with_advice("node.not_ready")
     target = target_of(cards, agency, invitation.ledger_id, invitation.url)
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
 
@@ -188,14 +185,10 @@ def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
     if is_invitation(typed):
         invitation = parse_invitation(typed)
         if invitation.ledger_id != workspace.ledger_id:
-            raise with_advice(
-                Usage(
-                    "the workspace {home} and this invitation belong to different ledgers: choose another "
-                    "folder",
-                    workspace.home,
-                ),
-                "workspace.other_folder",
-            )
+            raise Usage(
+                "the workspace {home} and this invitation belong to different ledgers: choose another folder",
+                workspace.home,
+            ).with_advice("workspace.other_folder")
         return invitation
     if not workspace.database_path.exists():
         raise Usage(

@@ -21,7 +21,6 @@ from ledger.verify.ledger import open_agencies
 from ledger.verify.log import LogVerifier
 from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
-from pledger.errors import with_advice
 from pledger.protocol.procedures import fetch_json
 
 
@@ -100,13 +99,9 @@ def read_log(
     if newest is None:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
         if broken[0].code == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
-            raise with_advice(
-                MissingData(
-                    "the log of {agency} is not available here yet: ask that agency's operator to check "
-                    "its node",
-                    agency,
-                ),
-                "node.not_ready",
-            )
+            raise MissingData(
+                "the log of {agency} is not available here yet: ask that agency's operator to check its node",
+                agency,
+            ).with_advice("node.not_ready")
         raise RULES[broken[0].code].error(str(broken[0]))
     return PublicLog(verifier, newest)

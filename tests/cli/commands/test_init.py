@@ -140,12 +140,12 @@ def test_a_second_init_deletes_no_key(founder: NewUser, tmp_path: Path) -> None:
     """Not even if ``node.toml`` is lost, or if another ledger's keys are on the stick."""
     founder.init("--no-school", "--keys-to", tmp_path)
     other = NewUser(tmp_path / "other")
-    assert "will not be overwritten" in other.say("init", "--no-school", "--keys-to", tmp_path, code=2)
+    assert "is not overwritten" in other.say("init", "--no-school", "--keys-to", tmp_path, code=2)
     assert "is an agency already" in founder.say("init", code=2)
     (founder.directory / "node.toml").unlink()
     before = founder.files()
     for _ in range(2):
-        assert "will not be overwritten" in founder.say("init", code=2)
+        assert "is not overwritten" in founder.say("init", code=2)
     assert founder.files() == before
 
 
@@ -159,7 +159,7 @@ def test_a_failed_attempt_deletes_no_key_on_another_stick(
     for path in tmp_path.glob("*.key"):
         path.unlink()
     NewUser(tmp_path / "other").say(*words)
-    assert "will not be overwritten" in founder.say(*words, code=2)
+    assert "is not overwritten" in founder.say(*words, code=2)
 
 
 def test_a_new_passphrase_of_the_node_is_stored_too(founder: NewUser, tmp_path: Path) -> None:

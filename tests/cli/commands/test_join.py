@@ -377,7 +377,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     nodes.served[0].stop()
     shutil.copytree(copy / "roster", founder.directory / "roster", dirs_exist_ok=True)
     founder.serve(nodes)
-    assert "conflicting histor" in beside(founder, "clerk").say("join", true, "--school", "school-7", code=1)
+    assert "conflicting history" in beside(founder, "clerk").say("join", true, "--school", "school-7", code=1)
     assert "as evidence" in founder.say("join", invitation_of(founder), code=1)
     node = sport.serve(nodes)
     wait_for(lambda: node.status()["condition"]["rival_rosters"], "the evidence")

@@ -25,7 +25,7 @@ def test_an_aiohttp_without_the_private_factory_is_refused(monkeypatch: pytest.M
 
     asyncio.run(start())
     monkeypatch.setattr(aiohttp, "TCPConnector", RenamedConnector)
-    with pytest.raises(LedgerError, match=f"with aiohttp {aiohttp.__version__}: update pledger"):
+    with pytest.raises(LedgerError, match=f"with aiohttp {aiohttp.__version__}, .*: update pledger"):
         asyncio.run(start())
 
 

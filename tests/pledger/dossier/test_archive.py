@@ -250,7 +250,7 @@ def test_more_members_than_allowed_are_refused(
     archive: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pledger.dossier.zip_reader.MEMBERS_MAX", 3)
-    with pytest.raises(Malformed, match="more than 3 members"):
+    with pytest.raises(Malformed, match="more than 3 files"):
         ZipSource(_saved(packed(_members(archive)), tmp_path))
 
 

@@ -149,7 +149,7 @@ def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
 
 def test_a_person_says_which_namesake_a_row_means(computer: Computer, office: OfficeClient) -> None:
     text = read(office, "Тридевятов Иван;5\nТридевятов Иван;3\nВыдумкина Варвара;4\n")
-    assert "Who is it? Тридевятов Иван" in text
+    assert "Which pupil is this? Тридевятов Иван" in text
     office.press(UPDATE, None, **{"pupil-0": "5b-09", "pupil-1": "-"})
     office.press("Sign 2 marks")
     assert computer.marks("term", "value") == [("5b-09", "q1", "5"), ("7a-03", "q1", "4")]
@@ -163,7 +163,7 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: Office
     text = office.press(
         "Read the file again", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())}
     )
-    assert "Who is it? Тридевятов Иван" in text and "Sign 1 mark" in text
+    assert "Which pupil is this? Тридевятов Иван" in text and "Sign 1 mark" in text
 
 
 def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeClient) -> None:
@@ -237,7 +237,7 @@ def test_any_part_of_the_reading_can_be_set_on_the_page(computer: Computer, offi
 
 def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: OfficeClient) -> None:
     text = choose_class(office, "Сказкина;Алёна;7а\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n")
-    assert "enrolled already" in text
+    assert "already enrolled" in text
     text = office.press("Enrol the children with a tick", enrol="A4")
     assert "1 pupil is enrolled." in text, "the notice is a record too, and is not counted as a pupil"
     names = [pupil.name for pupil in computer.register().pupils.values()]

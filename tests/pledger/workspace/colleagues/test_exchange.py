@@ -200,7 +200,7 @@ def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
             return add_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
 
     for forged, reason in (
-        (other_records, "other records"),
+        (other_records, "records in an entry .* do not match"),
         (replace(entry, receipt=class_list.receipt), "receipt"),
         (replace(entry, receipt=None), "receipt"),
     ):

@@ -43,7 +43,10 @@ def test_an_edited_row_corrects_its_record(clerk: Clerk) -> None:
     assert codes(clerk, path) == ["row.edited"] * 2
     clerk.type("import", path, "--correct", "--dry-run")
     clerk.type("import", path, "--correct", answer="n\n", code=2)
-    assert "Recorded Алгебра, file История" in clerk.type("import", path, "--correct", answer="y\n").stderr
+    assert (
+        "Recorded as Алгебра; the file has История"
+        in clerk.type("import", path, "--correct", answer="y\n").stderr
+    )
     assert live(clerk) == [("4", "q2", "Алгебра"), ("5", "q1", "История")]
     assert clerk.ask("import", path, "--yes")["already_recorded"] == 2
     assert len(clerk.entries()) == before + 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cli.terminal.advice import advice_for_error
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.origin import Place
 from ledger.schema.vocabulary import Scope
@@ -80,8 +81,9 @@ def test_a_lying_node_is_not_connected_to(files: dict[str, bytes], error: type[L
 
 def test_a_node_that_has_not_opened_its_log_says_where_to_look() -> None:
     files = {path: data for path, data in WORLD.tree().items() if not path.startswith(BASE)}
-    with pytest.raises(MissingData, match="node doctor"):
+    with pytest.raises(MissingData, match="ask that agency's operator") as raised:
         read(files)
+    assert "pledger node doctor" in advice_for_error(raised.value).terminal
 
 
 def test_a_log_opened_by_another_root_key_is_refused() -> None:

@@ -60,7 +60,7 @@ def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
 
     async def drip(_: object, url: str, request: Request) -> Response:
         asked.append(request.path)
-        raise TooSlow(f"no answer from {url}: it took too long")
+        raise TooSlow(f"no answer from {url}: the request timed out")
 
     monkeypatch.setattr(http_exchange, "exchange", drip)
     said = new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
