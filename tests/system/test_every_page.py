@@ -39,7 +39,7 @@ CASES = [
     *((schema, role, "kindergarten") for schema in SCHEMAS[:2] for role in ROLES[:3]),
 ]
 ORDINARY = [("england", "deputy_head", "school"), ("russia-0.1.0", "class_teacher", "school")]
-FAULT = re.compile(r"record\.scope|outside your rights|no right to|has failed")
+FAULT = re.compile(r"record\.scope|outside your rights|no right to|has failed|internal error")
 """A refusal for lack of rights, or a failure of the program. A form that is sent empty may be refused."""
 
 
