@@ -50,16 +50,17 @@ def _without_wrapping(name: str, data: bytes) -> bytes:
 
 def _summary(name: str, saved: SavedRecords) -> str:
     """Summarise a family's saved file: how many records, and whether the node signed a list of them."""
-    records = say(
-        "{path}: {count} record, which is in the log",
+    if saved.inventory is None:
+        return say(
+            "{path}: all its records ({number}) are in the log; it has no inventory signed by the node",
+            name,
+            len(saved.records),
+        )
+    return say(
+        "{path}: all its records ({number}) are in the log; the node signed its inventory at log size {size}",
         name,
         len(saved.records),
-        plural="{path}: {count} records, all of which are in the log",
-    )
-    if saved.inventory is None:
-        return say("{text}; without a signed inventory", records)
-    return say(
-        "{text}; with the inventory that the node signed at {size} entries", records, saved.inventory.size
+        saved.inventory.size,
     )
 
 

@@ -36,7 +36,7 @@ from pledger.protocol.signed_request import Asker
 from tests.support.family_client import ask_family
 
 ANSWER_S, PAUSE_MAX_S = 30, 30
-PATIENCE_S = {429: 600, 502: 60, 503: 60, 504: 60}
+RETRY_FOR_S = {429: 600, 502: 60, 503: 60, 504: 60}
 """These three are the page's."""
 APPEND_PAUSE_S = 0.25
 IDLE_APPENDS = 40
@@ -228,8 +228,8 @@ async def _send_as_page(
             return await exchange(session, url, request)
 
     start_s, tries = time.monotonic(), itertools.count(1)
-    while (response := await send()).status in PATIENCE_S:
-        if time.monotonic() - start_s > PATIENCE_S[response.status]:
+    while (response := await send()).status in RETRY_FOR_S:
+        if time.monotonic() - start_s > RETRY_FOR_S[response.status]:
             raise Unreachable(f"still status {response.status}")
         result.pauses += 1
         pause_s = min(asked_pause_s(response.headers) or 2 ** next(tries), PAUSE_MAX_S)

@@ -131,7 +131,7 @@ def address_in(path: Path) -> str:
 
 
 LOCK = "office.lock"
-PATIENCE_S = 20.0
+START_TIMEOUT_S = 20.0
 """Seconds to wait for another office process to finish starting or shutting down."""
 RETRY_S = 0.1
 """Seconds between two attempts to lock the folder."""
@@ -147,7 +147,7 @@ def lock_single_instance(home: Path) -> Iterator[str]:
     """
     with disk_errors(home):
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
-    file, end = home / FILE, time.monotonic() + PATIENCE_S
+    file, end = home / FILE, time.monotonic() + START_TIMEOUT_S
     while True:
         with open_to_append(home / LOCK) as stream, system.held(stream) as is_first:
             if is_first:

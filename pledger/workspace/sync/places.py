@@ -80,7 +80,9 @@ class Cards:
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
             raise VerificationError(
-                "the node has no card for {agency} that is signed with the root key in the roster", origin
+                "the node has no card for the log {origin} that is signed with the agency's root key in the "
+                "roster",
+                origin,
             )
         return verifier_of(str(origin), era_keys.card.log_key)
 

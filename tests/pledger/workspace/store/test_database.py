@@ -75,7 +75,7 @@ def test_a_damaged_file_is_named_and_left_as_it_is(path: Path) -> None:
 
 
 def test_a_file_that_another_program_holds_is_told(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pledger.workspace.store.database.PATIENCE_S", 0)
+    monkeypatch.setattr("pledger.workspace.store.database.BUSY_TIMEOUT_S", 0)
     with writing(path), pytest.raises(StoreError, match="another program is using"):
         store(path, "text")
 
