@@ -18,7 +18,7 @@ from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
-from tests.support.distribution import build, run
+from tests.support.distribution import build, install, run
 from tests.support.operator_commands import founded
 from tests.support.programs import english_clerk
 
@@ -34,12 +34,6 @@ NOT_PYTHON = {
 """The lists, samples, texts and profiles that the commands read."""
 RECEIPT_VERIFIER = ("proofbundle==6.3.1", "rfc8785")
 """Only the environment of the examples gets this tool: it would add a plugin to pytest."""
-
-
-def install(environment: Path, *words: object) -> None:
-    """Install into a virtual environment that has no pip of its own."""
-    pip = (sys.executable, "-m", "pip", "--python", environment / "bin" / "python")
-    run(*pip, "install", "--quiet", "--no-compile", *words, cwd=environment)
 
 
 @pytest.fixture(scope="module")

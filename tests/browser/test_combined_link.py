@@ -14,7 +14,17 @@ from ledger.sentence import Sentence
 from node.records.links import Links
 from pledger.i18n import Language, in_language
 from tests.browser.chromium import Browser
-from tests.browser.county import ABOUT, DIGITS, NAME, SCAN, TITLES, County, CountySlip, running_county
+from tests.browser.county import (
+    ABOUT,
+    DIGITS,
+    NAME,
+    SCAN,
+    TITLES,
+    County,
+    CountySlip,
+    bookmark,
+    running_county,
+)
 from tests.browser.family_steps import DIGITS_ASKED, checked, type_digits, write_down
 from tests.browser.firefox import open_firefox
 from tests.browser.printouts import printed, read_printout
@@ -36,12 +46,6 @@ def county(tmp_path_factory: pytest.TempPathFactory) -> Iterator[County]:
 def phone(browser: Browser) -> Browser:
     browser.resize(PHONE)
     return browser
-
-
-def bookmark(first: CountySlip, *others: CountySlip) -> str:
-    """Return the address of a page to which the family has added slips of the same child and digits."""
-    added = (f"{slip.address.partition('#')[2]}@{slip.url}/~0s" for slip in others)
-    return ",".join([f"{first.address}~0", *added])
 
 
 def enter(browser: Browser, first: CountySlip, *others: CountySlip) -> None:

@@ -23,6 +23,12 @@ def run(*command: object, cwd: Path) -> str:
     return done.stdout
 
 
+def install(environment: Path, *words: object) -> None:
+    """Install into a virtual environment that has no pip of its own."""
+    pip = (sys.executable, "-m", "pip", "--python", environment / "bin" / "python")
+    run(*pip, "install", "--quiet", "--no-compile", *words, cwd=environment)
+
+
 def build(folder: Path) -> Path:
     """Build an sdist and its wheel in ``folder``, from a copy of what git would hand out; return the
     wheel."""
