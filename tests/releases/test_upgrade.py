@@ -1,0 +1,397 @@
+"""Three agencies begin with release 0.1.0, and upgrade to this checkout one node and one workspace at a time.
+
+Release 0.1.0 is installed from the repository's history. Every node, command and office is a process.
+Both programs may have the same version number, and their wording differs, so the test relies on neither.
+"""
+
+from __future__ import annotations
+
+import datetime
+import json
+import os
+import select
+import shutil
+import subprocess
+import sys
+import venv
+import zipfile
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+from selenium.common.exceptions import TimeoutException
+
+from cli.terminal.options import now
+from ledger.crypto import SigningKey
+from tests.browser.chromium import Browser
+from tests.browser.county import DIGITS, NAME, CountySlip, bookmark
+from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, Agency, Nodes, RunningNode, wait_for
+from tests.support.distribution import install, run
+from tests.support.family_slips import printed_slips
+from tests.support.office_client import OfficeClient
+from tests.support.ports import free_ports
+from tests.support.rest import at_rest
+
+pytestmark = [pytest.mark.slow, pytest.mark.long]
+
+RELEASE_COMMIT = "9aa0664d"
+AGENCIES = ("district", "sport", "music")
+STEPS = (
+    # Who upgrades, what, and whose log forks afterwards.
+    ("district", "node", "district"),  # a new node forks; its witnesses and its workspace are old
+    ("district", "workspace", "music"),  # an old node forks; one witness is old and one is new
+    ("sport", "workspace", "sport"),  # an old node forks; its workspace is new
+    ("sport", "node", "music"),  # an old node forks; both witnesses are new
+    ("music", "node", "music"),  # a new node forks; only its workspace is old
+    ("music", "workspace", "sport"),  # all are new
+)
+
+
+@dataclass(frozen=True)
+class Program:
+    """A version of pledger: the Python that runs it, and the folder that holds its packages."""
+
+    executable: Path
+    packages: Path
+
+    @property
+    def python(self) -> tuple[str, ...]:
+        """The command for a Python that finds no other version by PYTHONPATH or the working directory."""
+        return "env", "--unset=PYTHONPATH", f"--chdir={self.packages}", str(self.executable)
+
+    def check_imports(self) -> None:
+        """Assert that all four packages come from this program's folder."""
+        script = "import cli, ledger, node, pledger\nfor p in cli, ledger, node, pledger: print(*p.__path__)"
+        paths = run(*self.python, "-c", script, cwd=REPOSITORY).splitlines()
+        assert {Path(path).resolve().parent for path in paths} == {self.packages.resolve()}
+
+    def command(self, *words: object) -> list[str]:
+        return [*self.python, "-m", "cli.main", *map(str, words), "--json"]
+
+    def ask(self, *words: object, code: int = 0) -> dict[str, Any]:
+        """Run a command, check its exit code, and return its JSON."""
+        command = self.command(*words)
+        done = subprocess.run(command, input="", capture_output=True, text=True, timeout=2 * DEADLINE_S)
+        assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
+        return dict(json.loads(done.stdout))
+
+
+NEW = Program(Path(sys.executable), REPOSITORY)
+
+
+@dataclass
+class Member:
+    """An agency with its node and one school, and the version that each of the two runs."""
+
+    agency: Agency
+    nodes: Nodes
+    node_program: Program
+    workspace_program: Program
+    node: RunningNode = field(init=False)
+    slip: CountySlip = field(init=False)
+    awards: dict[str, str] = field(default_factory=dict)
+    """The id of each record that the clerk has signed, by the award's title."""
+    coaches: set[str] = field(default_factory=set)
+    """The keys whose grants the node has acknowledged on a branch that nobody witnessed."""
+
+    @property
+    def workspace(self) -> Path:
+        return self.agency.directory.with_name(f"{self.agency.name}-school")
+
+    def operator(self, *words: object) -> dict[str, Any]:
+        return self.node_program.ask(*words, "--dir", self.agency.directory)
+
+    def clerk(self, *words: object) -> dict[str, Any]:
+        return self.workspace_program.ask(*words, "--home", self.workspace)
+
+    def start(self, *words: str) -> None:
+        """Start the node, wait until it answers, and assert that the intended version runs."""
+        self.node = self.nodes.start(self.agency, *words, python=self.node_program.python)
+        assert ("quorum" in self.node.status()) == (self.node_program is NEW), "only 0.1.0 lacks this key"
+
+    def stop(self) -> None:
+        assert self.node.stop() == 0
+
+    def wait_sequencing(self) -> None:
+        wait_for(lambda: self.node.status()["is_sequencing"], f"{self.agency.name} to take entries")
+
+    def record(self, *, is_offline: bool = False) -> None:
+        """Let the clerk sign a new award. The node must accept it, unless the clerk works offline."""
+        title = f"{self.agency.name.title()} Cup {len(self.awards) + 1:02}"
+        fields = (f"title={title}", "result=Gold", f"date={now().date()}")
+        options = ("--offline",) if is_offline else ()
+        [entry] = self.clerk("append", "contest_award", "--pupil", "p1", *fields, *options)["entries"]
+        assert entry["state"] == ("waiting" if is_offline else "accepted")
+        [self.awards[title]] = entry["records"]
+
+
+@pytest.fixture
+def old(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Program:
+    """Release 0.1.0, in a virtual environment of its own."""
+    archive, environment = tmp_path / "release.tar.gz", tmp_path / "venv"
+    command = ["git", "archive", "--prefix=release/", f"--output={archive}", RELEASE_COMMIT]
+    done = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True)
+    advice = f"This test needs commit {RELEASE_COMMIT} (0.1.0). In a shallow clone: git fetch --unshallow"
+    assert done.returncode == 0, f"{advice}\n{done.stderr}"
+    monkeypatch.setenv("PLEDGER_PASSPHRASE", PASSPHRASE)
+    venv.create(environment, symlinks=True)
+    install(environment, archive)
+    [packages] = environment.glob("lib/python*/site-packages")
+    return Program(environment / "bin" / "python", packages)
+
+
+@pytest.fixture
+def browser() -> Iterator[Browser]:
+    opened = Browser()
+    yield opened
+    opened.quit()
+
+
+def test_a_rolling_upgrade_loses_nothing(
+    old: Program, browser: Browser, nodes: Nodes, tmp_path: Path
+) -> None:
+    """After each step all schools record, one log forks and is repaired, and the family sees every award."""
+    old.check_imports()
+    NEW.check_imports()
+    members = found_ledger(old, nodes, tmp_path)
+    everybody, district = list(members.values()), members["district"]
+    for member in everybody:
+        open_school(member)
+    record_everywhere(everybody)
+    fork(district, everybody)
+    forked = export(old, everybody, tmp_path / "forked.zip")
+    repair(district)
+    check_family_page(browser, everybody)
+    verified = export(old, everybody, tmp_path / "verified.zip")
+    ledger_id = district.node.status()["ledger_id"]
+    check_verdict(old, verified, ledger_id, "verified", code=0)
+    check_verdict(old, forked, ledger_id, "incomplete", code=3)
+    check_verdict(old, damaged_copy(verified), ledger_id, "failed", code=1)
+
+    for name, part, forking in STEPS:
+        print(f"{name} upgrades its {part}, then {forking} forks")  # noqa: T201 (shown after a failure)
+        if part == "node":
+            upgrade_node(members[name], everybody)
+        else:
+            upgrade_workspace(members[name])
+        record_everywhere(everybody)
+        fork(members[forking], everybody)
+        repair(members[forking])
+        check_family_page(browser, everybody)
+
+    for member in everybody:
+        check_nothing_lost(member)
+    at_rest(nodes)
+    final = export(NEW, everybody, tmp_path / "final.zip")
+    report = check_verdict(old, final, ledger_id, "verified", "--since", verified, code=0)
+    assert len(report["logs"]) == len(AGENCIES) + 1 + len(STEPS), "each repair has opened one era"
+
+
+def found_ledger(old: Program, nodes: Nodes, folder: Path) -> dict[str, Member]:
+    """Let the first agency found a ledger and admit the others; return them with running nodes."""
+    members = {
+        name: Member(Agency(None, name, folder / name, port), nodes, old, old)  # type: ignore[arg-type]
+        for name, port in zip(AGENCIES, free_ports(len(AGENCIES)), strict=True)
+    }
+    founder, *others = members.values()
+    named = {name: ("--agency", name, "--url", member.agency.url) for name, member in members.items()}
+
+    def start(member: Member) -> None:
+        member.agency.change_config("_s = 1.0", "_s = 0.2")
+        member.start()
+
+    founded = founder.operator("init", *named["district"], "--record-schema", "england", "--no-school")
+    start(founder)
+    at_rest(nodes)
+    requests = [other.operator("join", founded["invitation"], *named[other.agency.name]) for other in others]
+    founder.operator("admit", *(request["check_code"] for request in requests), "--yes")
+    for member in others:
+        member.operator("join", "--yes")
+        start(member)
+    at_rest(nodes)
+    return members
+
+
+def open_school(member: Member) -> None:
+    """Admit a clerk, enrol the pupil, and give her family a slip."""
+    name, today = member.agency.name, now().date()
+    code = member.clerk("join", member.operator("invite")["invitation"], "--school", name)["check_code"]
+    until = today + datetime.timedelta(days=365)
+    member.operator("admit", code, "--role", "clerk", "--until", until, "--title", f"{name} school", "--yes")
+    assert member.clerk("join")["is_admitted"]
+    notice = ("--notice", "model", "--shown-on", today)
+    member.clerk("enrol", "p1", NAME, "--class", "10A", "--since", today, "--how", "new", *notice)
+    [slip] = printed_slips(print_slips(member), member.agency.url)
+    slip.open(DIGITS)
+    member.slip = CountySlip(slip.url, slip.seed, DIGITS, name, NAME)
+
+
+def print_slips(member: Member) -> str:
+    """Return the page of slips from the office of 0.1.0, whose buttons are never reworded."""
+    command = member.workspace_program.command("office", "--no-browser", "--home", member.workspace)
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stderr and select.select([process.stderr], [], [], DEADLINE_S)[0]
+            with OfficeClient(address=process.stderr.readline().split()[-1]) as office:
+                office.press("Open", passphrase=PASSPHRASE)
+                office.follow("Classes")
+                office.press("10A: make and print 1")
+                return office.html
+        finally:
+            process.terminate()
+
+
+def upgrade_node(member: Member, everybody: list[Member]) -> None:
+    """Restart a node with the new program. The other schools record while it is down."""
+    member.stop()
+    for other in everybody:
+        if other is not member:
+            other.record()
+    member.node_program = NEW
+    member.start()
+    at_rest(member.nodes)
+
+
+def upgrade_workspace(member: Member) -> None:
+    """Change to the new program while an entry that 0.1.0 has signed waits in the outbox."""
+    member.record(is_offline=True)
+    member.workspace_program = NEW
+    assert member.clerk("outbox", "send")["recorded"] == 1
+
+
+def record_everywhere(everybody: list[Member]) -> None:
+    """Record an award at each school, and wait until each node has cosigned and certified every log."""
+    for member in everybody:
+        member.record()
+    at_rest(member.node for member in everybody)
+
+
+def fork(member: Member, everybody: list[Member]) -> None:
+    """Give a log two histories, and wait until each node has the proof and both branches.
+
+    A copy of the node's data accepts a grant while it is cut off. The original accepts an award, which the
+    others certify. Then the copy replaces the original, so only the clerk still has the award's contents.
+    """
+    data = member.agency.directory / "data"
+    original, copy = data.with_name("original"), data.with_name("copy")
+    origin = member.node.status()["origin"]
+    member.stop()
+    shutil.copytree(data, original)
+    grant_while_cut_off(member)
+    data.rename(copy)
+    original.rename(data)
+    member.start()
+    member.wait_sequencing()
+    member.record()
+    at_rest(member.nodes)
+    member.stop()
+    shutil.rmtree(data)
+    copy.rename(data)
+    member.start()
+
+    def has_proof(witness: Member) -> bool:
+        [found] = [log["fork"] for log in witness.node.status()["logs"] if log["origin"] == origin]
+        return bool(found and found["is_proven"] and found["branches"])
+
+    for witness in everybody:
+        wait_for(partial(has_proof, witness), f"{witness.agency.name} to prove the fork of {origin}")
+
+
+def grant_while_cut_off(member: Member) -> None:
+    """Run the node on a port that no peer knows, without its peers, and grant rights to a new key there."""
+    agency, (port, dead_port) = member.agency, free_ports(2)
+    config = agency.directory / "node.toml"
+    before = config.read_text()
+    agency.change_config(f'listen = "{agency.host}:{agency.port}"', f'listen = "{agency.host}:{port}"')
+    agency.set_peers(**dict.fromkeys(set(AGENCIES) - {agency.name}, f"http://{agency.host}:{dead_port}"))
+    hidden = replace(member, agency=replace(agency, port=port))
+    hidden.start("--alone")
+    hidden.wait_sequencing()
+    coach, today = SigningKey(os.urandom(32)).public_key.hex(), now().date()
+    rights = ("--role", "coach", "--school", agency.name, "--kinds", "all", "--from", today, "--until", today)
+    place = ("--agency-dir", agency.directory, "--node", hidden.agency.url)
+    member.node_program.ask("staff", "grant", coach, *rights, *place)
+    member.coaches.add(coach)
+    hidden.stop()
+    config.write_text(before)
+
+
+def repair(member: Member) -> None:
+    """Open a new era as the manual of the node's version says, and let the clerk send what the node lost."""
+    era = member.node.status()["era"]
+    if member.node_program is NEW:
+        member.operator("repair", "--yes")
+    else:
+        member.operator("repair", "open", "--yes")
+        member.stop()
+        member.start()
+    wait_for(lambda: member.node.status()["era"] == era + 1, "the new era")
+    at_rest(member.nodes)
+    member.clerk("outbox", "send")
+    at_rest(member.nodes)
+
+
+def check_family_page(browser: Browser, everybody: list[Member]) -> None:
+    """Open the three slips together on the page of each node, and find every award of every school there."""
+    titles = {title for member in everybody for title in member.awards}
+    for host in everybody:
+        browser.open(bookmark(host.slip, *(member.slip for member in everybody if member is not host)))
+        browser.wait(lambda: browser.driver.find_elements("name", "digits"), "the field for the digits")
+        browser.type("digits", DIGITS)
+        browser.keys("ENTER")
+        with suppress(TimeoutException):  # the assertion says what is missing
+            browser.wait(lambda: all(title in browser.text for title in titles))
+        assert [title for title in titles if title not in browser.text] == [], host.agency.name
+        assert browser.heading == NAME and browser.complaints() == []
+
+
+def check_nothing_lost(member: Member) -> None:
+    """Assert that workspace and node hold all that was acknowledged, and that the node logged no error."""
+    member.clerk("outbox", "send")
+    assert {entry["certified"] for entry in member.clerk("outbox", "list")["entries"]} == {True}
+    records = member.clerk("portfolio", "p1")["records"]
+    awards = {record["fields"]["title"]: record["id"] for record in records if "title" in record["fields"]}
+    assert awards == member.awards
+    assert sorted(record.hex() for record in member.slip.records("contest_award")) == sorted(awards.values())
+    grants = member.node_program.ask("staff", "list", "--agency-dir", member.agency.directory)["staff"]
+    assert member.coaches <= {grant["key"] for grant in grants}
+    assert [event for event in member.node.events() if event["level"] == "error"] == []
+
+
+def export(program: Program, everybody: list[Member], dossier: Path) -> Path:
+    sources = (f"--from={member.agency.url}" for member in everybody)
+    program.ask("export", *sources, "-o", dossier)
+    return dossier
+
+
+def damaged_copy(dossier: Path) -> Path:
+    """Return a copy of a dossier in which one bit of an entry is flipped."""
+    damaged = dossier.with_name("damaged.zip")
+    with zipfile.ZipFile(dossier) as source, zipfile.ZipFile(damaged, "w") as target:
+        [entries] = [name for name in source.namelist() if name.startswith("log/sport/1/tile/entries/")]
+        for item in source.infolist():
+            content = bytearray(source.read(item))
+            if item.filename == entries:
+                content[-1] ^= 1
+            target.writestr(item, content)
+    return damaged
+
+
+def check_verdict(
+    old: Program, dossier: Path, ledger_id: str, verdict: str, *options: object, code: int
+) -> dict[str, Any]:
+    """Assert that both versions give this verdict and exit code for the same reasons; return the report."""
+    words = ("verify", dossier, "--ledger", ledger_id, "--level", "certified", *options)
+    before, after = old.ask(*words, code=code), NEW.ask(*words, code=code)
+
+    def findings(report: dict[str, Any]) -> tuple[object, ...]:
+        logs = [(log["origin"], log["size"], log["root"], log["certified_size"]) for log in report["logs"]]
+        problems = {(problem["code"], problem["log"], problem["index"]) for problem in report["problems"]}
+        return report["verdict"], report["entries"], report["records"], logs, problems
+
+    assert before["verdict"] == verdict and findings(after) == findings(before)
+    return after
