@@ -1,5 +1,5 @@
-# What .ci/run and .ci/full share. They need root on Debian, or the programs that they name.
-# A missing program is an error: CI must not test less unseen.
+# Shared by .ci/run and .ci/full. They need root on Debian, or the programs that they name.
+# A missing program is an error: CI must not skip tests silently.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI=true
@@ -10,7 +10,7 @@ step() { printf '\n== %s (after %d s)\n' "$1" "$SECONDS"; }
 
 packages=()
 
-# Notes the package of each PROGRAM:PACKAGE whose program is missing.
+# For each PROGRAM:PACKAGE, adds the package to the list if the program is missing.
 need() {
     for pair in "$@"; do
         command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")

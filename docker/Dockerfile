@@ -8,13 +8,13 @@ LABEL pledger.stage=build
 RUN python3 -c 'import venv, ensurepip' 2>/dev/null \
  || { apt-get update -q && apt-get install -q -y --no-install-recommends python3-venv ca-certificates; }
 COPY . /src
-# Wheels that lie in build/wheels are taken from there: such a build needs no index of packages.
+# If build/wheels exists, the wheels come from there, and the build needs no package index.
 RUN python3 -m venv /opt/pledger \
  && if [ -d /src/build/wheels ]; \
     then set -- --no-index --find-links /src/build/wheels "portfolio-ledger[postgres]"; else set -- "/src[postgres]"; fi \
  && /opt/pledger/bin/pip install --quiet --no-cache-dir "$@" \
  && rm -rf /opt/pledger/lib/python3*/site-packages/pip* /opt/pledger/lib/python3*/site-packages/setuptools*
-# TweetNaCl comes from npm, unless it lies in build/.
+# TweetNaCl comes from npm, unless it is in build/.
 RUN if [ -f /src/build/nacl-fast.min.js ]; \
     then set -- --tweetnacl /src/build/nacl-fast.min.js; \
     else apt-get update -q && apt-get install -q -y --no-install-recommends npm ca-certificates; fi \
@@ -30,7 +30,7 @@ ENV PATH=/opt/pledger/bin:$PATH PYTHONUNBUFFERED=1
 USER pledger
 WORKDIR /var/lib/pledger
 EXPOSE 8700
-# Asked where node.toml says that it listens, which need not be 127.0.0.1. The agency's directory is PLEDGER_DIR, the
+# Checks the `listen` address of node.toml, which need not be 127.0.0.1. The agency's directory is PLEDGER_DIR, the
 # volume itself, or the folder that `init` has made in the volume.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 \
   CMD ["python", "-c", "import http.client, os, tomllib; \

@@ -1,7 +1,7 @@
 # A trial ledger of three agencies: `docker compose up` builds the image, founds the ledger once, and runs the nodes.
 x-container: &container
   image: ${PLEDGER_IMAGE:-pledger}
-  hostname: agency  # a node takes a new name for a sign that its database was copied
+  hostname: agency  # if the host name changes, a node assumes that its database was copied
   volumes: ["agencies:/var/lib/pledger"]
   stop_grace_period: 15s
   read_only: true

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Founds the trial ledger of compose.yaml in the current folder, with the commands that three operators would type.
-# Each step is skipped once it is done, so the script goes on after an interruption, and changes nothing afterwards.
+# Each step is skipped once it is done, so the script resumes after an interruption, and changes nothing afterwards.
 set -eu
 export PLEDGER_ROOT_PASSPHRASE_FILE="$PWD/root.passphrase"
 node_pid=
@@ -18,7 +18,7 @@ invitation() { pledger invite --dir district 2>/dev/null; }
 
 is_founded() { [ -f "$1/node.toml" ] && [ ! -f "$1/unfinished.json" ]; }
 
-# make_agency NAME COMMAND...: runs `init` or `join`. The containers stand in one of the engine's private networks
+# make_agency NAME COMMAND...: runs `init` or `join`. The containers are in one of Docker's private networks.
 make_agency() {
     name=$1
     shift
@@ -81,7 +81,7 @@ In another terminal, in the folder docker: become a clerk, enrol a pupil, and ve
     docker compose exec district pledger verify --level certified
     docker compose exec district pledger status
 
-This is a trial: record no real pupil. All keys and passphrases lie in one volume, which each container can read.
+This is a trial: record no real pupil. All keys and passphrases are in one volume, which each container can read.
 The root keys are in $PWD/*/keys, and their passphrase is in $PLEDGER_ROOT_PASSPHRASE_FILE.
 To delete everything: docker compose down --volumes
 TEXT

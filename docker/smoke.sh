@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image, and runs one agency with one volume. Then lets `docker compose up` found three agencies, interrupts that
 # once, types the commands that it prints, kills one container and cuts another off the network, and verifies the dossier
-# without any network. Ends with status 0 only if all of it holds, and leaves nothing behind but a base image (KEEP=1 leaves
+# without any network. Exits with status 0 only if all checks pass, and leaves nothing behind but a base image (KEEP=1 leaves
 # it running).
 #   docker/smoke.sh            needs root, as files are given to the container's user, and an engine or Debian's docker.io
 set -euo pipefail
@@ -49,7 +49,7 @@ start_engine() {
     say "started an engine"
 }
 
-# until_true SECONDS WHAT COMMAND...: the command succeeds within that time, or all fails
+# until_true SECONDS WHAT COMMAND...: fails the test unless the command succeeds within that time
 until_true() {
     local end=$((SECONDS + $1)) what=$2
     shift 2
@@ -74,14 +74,14 @@ pledger() {
     docker run --rm --network "${network:-host}" --user 10001 --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
 }
 
-# field NAME: a text in the JSON that a command has printed
+# field NAME: a string from the JSON that a command has printed
 field() { grep -o "\"$1\": \"[^\"]*\"" | head -1 | cut -d'"' -f4; }
 
 up() { compose up --detach >"$work/up.log" 2>&1 || { tail -20 "$work/up.log" >&2; fail "docker compose up"; }; }
 founder() { docker ps --all --quiet --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME --filter label=com.docker.compose.service=found; }
 has_said() { docker logs "$(founder)" 2>&1 | grep "$1"; }
 
-# The first `up` builds the image. The founding is killed when all agencies are admitted, and one has still to accept.
+# The first `up` builds the image. The founding is killed when all agencies are admitted, and one has yet to accept.
 interrupt_founding() {
     compose up --detach >"$work/up.log" 2>&1 &
     local up_pid=$!
@@ -136,7 +136,7 @@ append() {
     clerk append contest_award "title=$1" level=school result=Gold "date=$(date -u +%F)" --pupil p1 >/dev/null
 }
 
-# holds AGENCY SIZE: the node shows so many entries of the district's log, or more
+# holds AGENCY SIZE: the node has at least SIZE entries of the district's log
 holds() {
     local shown
     shown=$(pledger --json node status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"trial/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
@@ -153,7 +153,7 @@ for name in "${agencies[@]}"; do
 done
 start_engine
 find_base
-rm -rf build  # what lies there of an older version would be packed too
+rm -rf build  # leftovers of an older version would be packed too
 python3 -m pip wheel --quiet --wheel-dir build/wheels ".[postgres]" >"$work/wheels.log" 2>&1 \
     || { tail -20 "$work/wheels.log" >&2; fail "the wheels cannot be built (on Debian: apt install python3-pip)"; }
 # Like the wheels, TweetNaCl is fetched here, because a container may reach no registry.

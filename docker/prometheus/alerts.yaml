@@ -1,4 +1,4 @@
-# When to look after a node. What to do about each stands in docs/OPERATOR.md, under the name of the alert.
+# Alerts for a node. docs/OPERATOR.md says what to do about each, under the alert's name.
 #   promtool check rules alerts.yaml
 groups:
   - name: pledger
