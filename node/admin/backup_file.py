@@ -123,7 +123,6 @@ class _Blocks:
         self._block = io.BytesIO()
 
     def read(self, size: int = _BLOCK_BYTES, /) -> bytes:
-        """Return the next ``size`` bytes, or fewer at the end."""
         data = self._block.read(size)
         while len(data) < size and (block := next(self._blocks, b"")):
             self._block = io.BytesIO(block)

@@ -30,7 +30,7 @@ PAUSE_S = 0.2
 
 
 def find_reason(config: Config, hour: int) -> str | None:
-    """Return the reason code for the era that the log needs, or None. Changes nothing.
+    """Return the code of the reason why the log needs a repair, or None. Changes nothing.
 
     ``hour`` is the hour of this clock, since 1970. A stolen key leaves no trace, and only a person can tell a
     wrong hour in the log from a wrong clock: these reasons are never found. Raises `MissingData` if only the
@@ -94,7 +94,7 @@ def complete_decision(config: Config, decision: EraDecision, now: datetime.datet
 
 @dataclass(frozen=True, slots=True)
 class EraOutcome:
-    """The result of installing an opening. "signed" means that no node is running to apply it."""
+    """The result of installing a signed repair. "signed" means that no node is running to apply it."""
 
     state: Literal["open", "signed", "refused", "waiting"]
     reason: str = ""

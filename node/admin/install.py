@@ -248,7 +248,7 @@ def _link_steps(link: Path, target: Path) -> Iterator[InstallStep]:
 
 
 def _user_steps(server: ServerPlan) -> Iterator[InstallStep]:
-    """Yield the step that adds the service's user. Below another root folder, only root can do that."""
+    """Yield the step that adds the service's user, if that user is missing and this process runs as root."""
 
     def add() -> None:
         make_folder(server.root / "etc", mode=0o755)

@@ -141,7 +141,7 @@ def make_new_keys(
 
 
 def begin(plan: AgencyPlan) -> None:
-    """Write ``node.toml``. From now on the directory is an agency."""
+    """Write ``node.toml``, which marks the directory as an agency's, so that its keys are never replaced."""
     replace_file(plan.directory / FILE_NAME, plan.config_text.encode())
 
 

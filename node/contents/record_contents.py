@@ -160,7 +160,7 @@ class RecordContents:
 
     @property
     def moved(self) -> MovedRecords | None:
-        """The part that orders the records of a repaired log; None if the log was never repaired."""
+        """The helper that orders the records of a repaired log; None if the log was never repaired."""
         origin = self._log.origin
         if origin.era > 1 and origin not in self._moved:
             scopes_of = partial(opened_scopes, self._bodies)

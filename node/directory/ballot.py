@@ -52,7 +52,7 @@ class Ballot:
         return note.format_note(signing_text(self.draft), sorted(self.votes.values()))
 
     def with_votes(self, raw: bytes) -> Ballot:
-        """Return the ballot with the valid votes in a note from anybody. All else in the note is ignored."""
+        """Return the ballot plus the valid votes in the untrusted signature file ``raw``; ignore the rest."""
         text, lines = signed_lines(self.before, raw)
         if text != signing_text(self.draft):
             return self
@@ -61,8 +61,7 @@ class Ballot:
 
 
 def signed_lines(before: Roster, raw: bytes) -> tuple[str, dict[str, str]]:
-    """Return the text of a note, and its valid signature lines by the keys of a roster; ("", {}) for no
-    note."""
+    """Return a signature file's text and its valid lines by the roster's keys; ("", {}) if malformed."""
     with suppress(Malformed):
         signed = note.parse_note(raw)
         by_name = {line.name: line for line in signed.lines}

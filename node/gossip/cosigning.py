@@ -281,7 +281,7 @@ class Cosigning:
         clock: NodeClock,
         env: Environment,
     ) -> None:
-        """Prepare the loop. ``new_collector`` returns the part that uses the databases, once for each era."""
+        """Prepare the loop. ``new_collector`` creates the helper for database work, once for each era."""
         self._new_collector = new_collector
         self._witnessing = witnessing
         self._client = client

@@ -109,7 +109,7 @@ class AddressExchange:
             fault.note(error)
 
     async def _offer(self, agency: str, move: Place, newest: PlacedCard) -> None:
-        """Send the ``newest`` card to an agency, unless it already has the leaf at ``move``."""
+        """Send the ``newest`` card to an agency, unless it has copied the address change at ``move``."""
         if await self._fetch_end(agency) > move:
             self._offers.pop((agency, move), None)
             return

@@ -111,8 +111,7 @@ class OutsideWitnesses:
             await self._env.run_in_db_thread(self._store, with_lines(note, lines), checkpoint)
 
     def _store(self, cosigned: bytes, checkpoint: Checkpoint) -> None:
-        """Store a cosigned checkpoint. A note with the policy's quorum is replaced only by another such
-        note."""
+        """Store a cosigned checkpoint, unless it lacks the witnesses' quorum and the stored one has it."""
         held = self._stores.leaves.witnessed_checkpoint(checkpoint.origin)
         if held == cosigned:
             return
@@ -144,7 +143,7 @@ class OutsideWitnesses:
     async def _fetch_cosignature(
         self, name: str, witness: _Witness, note: bytes, checkpoint: Checkpoint
     ) -> str:
-        """Return the witness's checked line for ``note``; raise `LedgerError` if it gives none."""
+        """Fetch and verify a witness's cosignature on a checkpoint; raise `LedgerError` if it gives none."""
         for _ in range(TURNS_MAX):
             body = await self._env.run_in_db_thread(self._body, witness.old, note, checkpoint)
             request = Request(

@@ -123,8 +123,8 @@ class Pulls:
     ) -> None:
         """Begin with nothing to fetch. ``pull`` fetches a log from an agency.
 
-        ``is_news`` returns whether a row of heads is still ahead of the stored copy. ``peers`` counts the
-        failures of each agency, ``pairs`` the failures of each agency with each log.
+        ``is_news`` returns whether a reported size and root are still ahead of the stored copy. ``peers``
+        counts the failures of each agency, ``pairs`` the failures of each agency with each log.
         """
         self._pull_log = pull
         self._is_news = is_news
@@ -219,7 +219,7 @@ class Pulls:
     def _still_wants(self, pair: PeerAndLog) -> bool:
         """Return whether a scheduled fetch is still needed; drop it if the local copy has caught up.
 
-        This is checked only when there is a free place: with 89 growing logs most claims wait.
+        This is checked only when another fetch can start: with 89 growing logs most fetches wait.
         """
         agency, origin = pair
         row = self._claims.get(origin, {}).get(agency)

@@ -102,8 +102,8 @@ def needed_keys(card: Card) -> Iterable[tuple[str, bytes]]:
 def signing_keys(keyring: Keyring, card: Card | None, new: SigningKey) -> SequencerKeys:
     """Return the keys with which the sequencer signs and decrypts.
 
-    ``card`` is the present card. Without a card, ``new`` is the log key, because the opening will name it.
-    Raise `Conflict` if a secret of the card is missing.
+    ``card`` is the present card. Without a card, ``new`` is the log key, because the log's first entry will
+    name it. Raise `Conflict` if a secret of the card is missing.
     """
     log, sealing = new, b""
     if card is not None:

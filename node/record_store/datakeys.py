@@ -207,7 +207,7 @@ class KeyStore:
     def blank(self, numbers: Iterable[int]) -> None:
         """Erase the data keys with these numbers, but leave old copies in the files.
 
-        The next checkpoint removes the old copies.
+        The next `Database.checkpoint` removes the old copies.
         """
         erased = set(numbers)
         self._open_rows.clear()

@@ -39,7 +39,7 @@ _BEFORE_BYTES = 96
 
 
 class JournalPosition(NamedTuple):
-    """A position in the journal, and the bytes before it."""
+    """An offset in the erasure journal, with the bytes just before it, which identify the journal."""
 
     position: int
     before: bytes
@@ -85,7 +85,7 @@ class ErasureJournal:
         self._append([line for line in other._lines() if _is_whole(line) and line not in own])
 
     def check(self, applied: JournalPosition | None) -> None:
-        """Raise `Damaged` if a line is damaged, or if the journal lacks what a database has ``applied``."""
+        """Raise `Damaged` for a damaged line, or if the journal lacks a database's position ``applied``."""
         for number, line in enumerate(self._lines(), 1):
             if not (_is_whole(line.removesuffix(b"\n") + b"\n") or _TORN_LINE.fullmatch(line)):
                 raise Damaged("{path}: line {number} is damaged", self._path, number)

@@ -43,7 +43,7 @@ class GrantIndex:
         self._newest_at: Authority | None = None
 
     def add(self, grants: Iterable[Grant]) -> None:
-        """Index the grants whose openings are stored, inside the caller's transaction."""
+        """Index the grants whose rights are stored in clear text, inside the caller's transaction."""
         for grant in grants:
             if opening := self._bodies.scope(grant.scope):
                 school, name = self._tag(mark_of(parse_scope(opening).unit)), self._name_of(grant)

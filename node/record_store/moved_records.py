@@ -135,7 +135,7 @@ class MovedRecords:
     def _position_if_absent(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _EntryPosition:
         """Return the sort position and the original place of an entry that the repaired log lacks.
 
-        The entry comes with the first opening that closed its branch. If no opening closed the branch, the
+        The entry is sorted at the first repair that closed its branch. If no repair closed the branch, the
         entry comes last, and only in the complete log.
         """
         for prefix in reversed(history):
@@ -237,7 +237,7 @@ class _PortfolioHistory:
     ) -> Portfolio:
         """Judge a record that a repair took over from a closed branch; return the portfolio with it.
 
-        The first place matters only if the record breaks a rule.
+        ``first``, the record's place before the repair, matters only if the record breaks a rule.
         """
         author, day = self._logs.author_at(at)
         if not judge(portfolio, record, author, day=day):

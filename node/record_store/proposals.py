@@ -72,7 +72,7 @@ class Proposal:
 
 @dataclass(frozen=True, slots=True)
 class ProposalStore:
-    """The tables of `SCHEMA`. A ``school`` is given by its mark, or by the pseudonym of one of its pupils."""
+    """Stores families' proposals. A ``school`` is given by its hashed code, or by a pupil's pseudonym."""
 
     database: Database
     keys: KeyStore
@@ -140,7 +140,7 @@ class ProposalStore:
                 self.database.write("UPDATE proposal SET checked = ? WHERE id = ?", (day, proposal_id))
 
     def delete_uncounted(self, day: int) -> bool:
-        """Delete some empty rows that no longer count towards a limit; return whether there were any."""
+        """Delete some destroyed proposals too old to count for a slip's limit; return False if none."""
         query = "SELECT id FROM proposal WHERE sealed IS NULL AND sent <= ?"
         if rows := self.database.step_rows(query, (day - DAYS_COUNTED,)):
             with self.database.transaction():

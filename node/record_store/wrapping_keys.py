@@ -44,7 +44,7 @@ _NUMBER_BYTES, _HASH_BYTES = 8, 32
 
 
 class WrappingKey(ListForm, frozen=True):
-    """A wrapping key, and the first erasure since it was created."""
+    """A key that encrypts the data keys, and the day of the first erasure since it was created."""
 
     number: int
     key: Hash
@@ -109,8 +109,10 @@ class WrappingKeys:
         self._write((*self._keys, new))
 
     def note_erased(self, erased: int, day: int) -> None:
-        """Store ``day`` as the day of the first erasure under the newest key, if it is. This starts the
-        countdown to the key's replacement."""
+        """At the first erasure under the newest key, start the countdown to its replacement from ``day``.
+
+        ``erased`` is the length of the erasure journal, which shows whether anything was erased.
+        """
         newest = self._keys[-1]
         if not newest.erased_on and newest.begun_at != erased:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))

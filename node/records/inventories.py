@@ -33,7 +33,7 @@ from node.turns import Steps, listed
 
 
 class Inventories:
-    """Signs inventories, and remembers the inventories that were signed since the node started."""
+    """Signs inventories (lists of a child's record hashes), and remembers those signed since the start."""
 
     def __init__(self, access: RecordAccess, system: Callable[[], Signer]) -> None:
         """Note the log's state at the start. ``system`` returns the key that signs the inventories."""

@@ -112,8 +112,9 @@ class PaperRequests:
     ) -> dict[str, Any]:
         """Write the record that staff request for a family, or queue the request for a second signature.
 
-        On return the data is safe on disk. ``second`` is the colleague's request. A request that
-        ``is_resent`` is never queued, and stays suspended if it asks for an erasure.
+        On return the data is safe on disk. ``second`` is the colleague's confirmation. A request that is
+        resent after a data loss (``is_resent``) is never queued, and stays suspended if it asks for an
+        erasure.
         """
         pseudonym = pseudonym_of(first)
         portfolio = self._portfolio(pseudonym, author, is_clerk=second is None)

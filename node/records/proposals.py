@@ -86,7 +86,7 @@ class Proposals:
         return {"proposal": proposal.id}
 
     def view_for_slip(self, key: Record, portfolio: Portfolio) -> dict[str, Any]:
-        """Return the members of the answer to ``see``: whether the slip may propose, and what it has sent."""
+        """Return data for the family's page: whether the slip may send proposals, and those it has sent."""
         desk = self._desk(key.pseudonym)
         own, kinds = self._of_slip(key, portfolio), portfolio.record_schema.kinds
         hidden = erased_on(portfolio, day_of(self.day)) if own else {}
@@ -298,7 +298,7 @@ class Proposals:
 
 
 def _why_closed(portfolio: Portfolio) -> str:
-    """Return why no slip of a pupil can propose; "" if they can."""
+    """Return the code of the reason why a pupil's family cannot send proposals; "" if it can."""
     if portfolio.left_on:
         return "left"
     return "no_recording" if portfolio.is_declined else ""

@@ -50,7 +50,7 @@ class Retention:
         self.access.bodies.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
 
     def versions(self, day: int) -> list[SeenSchema]:
-        """Return the record schemas of all roster versions. A version without a day counts from ``day``."""
+        """Return each roster's record schema with the day on which it was first seen, or else ``day``."""
         rosters, seen = self.access.sequencer.state.authority.rosters, self.access.bodies.rosters_seen()
         return [
             SeenSchema(record_schema=roster.record_schema, first_seen_day=seen.get(roster.hash, day))
@@ -117,7 +117,8 @@ class Retention:
     ) -> int:
         """Destroy the expired records among rows of the journal; return the number of records that stay.
 
-        They count from the next day, because the hourly entry might have come after midnight.
+        Retention starts a day after a row was written, because the hourly entry might have come after
+        midnight.
         """
         records = {number: record for number, record in rows if record is not None}
         expired = [
@@ -146,9 +147,9 @@ def _has_expired(versions: Sequence[SeenSchema], record: Record, written_on: int
 
 
 def _search_names(record_schemas: Iterable[RecordSchema]) -> dict[int, str]:
-    """Return a name for the search of each number of months for which a schema keeps some records.
+    """Map each retention period (months) to the name under which its expiry check saves its progress.
 
-    The name changes with the retention of any kind that the search is for, so all records are checked again.
+    The name changes with the retention of any kind that the check covers, so all records are checked again.
     The name is a hash, because the disk must not show which kinds are kept.
     """
     terms = dict[str, set[bytes]]()

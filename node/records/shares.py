@@ -63,8 +63,8 @@ class Shares:
     ) -> dict[str, Any] | None:
         """Return the records that a family shares with the asker, or the day on which the consent ended.
 
-        Returns None if the number is of no use to the asker. Staff who saw records may ask whether the
-        consent has ended. Such a question does not count as reading.
+        Returns None if the share number in ``query`` is unknown, or gives the asker no access. Staff who saw
+        records may ask whether the consent has ended. Such a question does not count as reading.
         """
         consent = self.access.found_by(SHARE_ALIAS + share_mark(query.share))
         if consent is None or consent.kind != "consent" or not self.access.can_decrypt_all(consent.pseudonym):
@@ -125,7 +125,7 @@ class Shares:
 def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
     """Yield each consent that a family ever gave, with the day of its end.
 
-    ``keeping`` lists the staff who still have to destroy their notes.
+    The member ``keeping`` lists the staff who saw the records and have not reported their copies destroyed.
     """
     askers = _askers(portfolio)
     for consent in portfolio_records(portfolio).live_of("consent"):

@@ -89,5 +89,4 @@ def _live_of_slip(new: Record, held: PortfolioRecords, kind: str) -> list[Record
 
 
 def _is_of_slip(record: Record, new: Record) -> bool:
-    """Return whether ``record`` and ``new`` were requested with the same slip."""
     return record.request is not None and record.request.get("slip") == (new.request or {})["slip"]

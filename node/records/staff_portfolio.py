@@ -58,7 +58,7 @@ def show_portfolio(
 
 
 def rows_of(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:
-    """Return both parts, the entry's id and the author of each record in the log, by the hour of receipt."""
+    """Return ``[owner part, shown part, entry id, author]`` for each logged record, the oldest first."""
     entry_of = access.bodies.entries_of({record.hash for record in records})
     leaves = {entry_id: access.sequencer.leaf_of(entry_id) for entry_id in set(entry_of.values())}
     logged = [(record, leaf) for record in records if (leaf := leaves.get(entry_of.get(record.hash, b"")))]

@@ -72,10 +72,10 @@ class StaffQuestions:
         }
 
     def digest(self, author: Author, schools: Iterable[bytes], losses: object, day: int) -> dict[str, Any]:
-        """Return a hash that changes with anything that an idle office asks about, and the colleagues' keys.
+        """Return a hash that changes when a school's computer has news to fetch, and the colleagues' keys.
 
         Only public facts and the answers that this author would get enter the hash. So it shows nothing of
-        other schools. ``losses`` is the answer to the action of that name.
+        other schools. ``losses`` is this author's report on the latest data loss.
         """
         access, authority = self.access, self.access.sequencer.state.authority
         assert authority.card is not None, "staff ask only an opened log"

@@ -419,8 +419,8 @@ class ReplicaIndex:
     def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Replica:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
 
-        ``first`` is the new branch's first own leaf. Raise `MissingData` if the state that the opening keeps
-        is not stored.
+        ``first`` is the new branch's first own leaf. Raise `MissingData` if that leaf begins an era, and the
+        earlier leaves from which it continues are not stored.
         """
         name = name_of(first)
         if start == 0:
@@ -436,8 +436,8 @@ class ReplicaIndex:
     def begin(self, origin: Origin, opening: bytes) -> Replica:
         """Return an empty copy for a new or repaired log whose first leaf is ``opening``.
 
-        Raise `MissingData` if the state that the era keeps is not stored, and `Malformed` if the leaf names
-        no state.
+        Raise `MissingData` if the old leaves that the repair keeps are not stored, and `Malformed` if
+        ``opening`` does not say which leaves are kept.
         """
         if origin.era == 1:
             return Replica(self._database, self._store, self._logs.empty(origin))

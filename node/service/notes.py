@@ -74,20 +74,20 @@ Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote)
 
 
 def write_note(path: Path, note: Note) -> None:
-    """Replace a note. On return it is safe on disk."""
+    """Replace a status file, such as that of the last backup. On return it is safe on disk."""
     text = json.dumps(asdict(note)).encode()
     replace_file(path, _with_checksum(text))
 
 
 def read_note(path: Path, form: type[Note]) -> Note | None:
-    """Return a note; None if it is missing, damaged, or of another version. `check_note` reports damage."""
+    """Read a status file; None if missing, damaged (see `check_note`), or of another version."""
     with contextlib.suppress(StoreError, TypeError):
         return form(**check_note(path))
     return None
 
 
 def check_note(path: Path) -> dict[str, Any]:
-    """Return the members of a note; raise `Damaged` if its checksum is wrong."""
+    """Return the JSON object in a status file; raise `Damaged` if its checksum is wrong."""
     data = read_file(path, bytes_max=NOTE_BYTES_MAX)
     text = data.partition(b"\n")[0]
     if data != _with_checksum(text):

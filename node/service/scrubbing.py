@@ -60,7 +60,7 @@ class Scrubbing:
         return note.table is not None
 
     def _check_next(self, note: ScrubNote) -> ScrubNote:
-        """Check the rows at the position in a note; return the note with the next position."""
+        """Check the next rows after the saved progress ``note``; return the new progress."""
         assert note.table is not None
         stores, damage = self._stores, dict(note.damage)
         if self._scrub is None:

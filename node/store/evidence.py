@@ -88,7 +88,7 @@ class EvidenceStore:
     def put_unexplained(self, checkpoint: Checkpoint, note: bytes) -> bool:
         """Store a signed checkpoint with unknown leaves; return False for a duplicate or if there is no room.
 
-        An era has at most `PIECES_MAX` unexplained notes.
+        An era has at most `PIECES_MAX` such checkpoints.
         """
         count = self._database.row("SELECT COUNT(*) FROM unexplained WHERE origin = ?", (checkpoint.origin,))
         if count is None or count[0] >= PIECES_MAX:

@@ -321,7 +321,7 @@ class PostgresDatabase(Database):
                 self._put_version(schema)
 
     def _apply(self, statement: str) -> None:
-        """Run a statement of a step inside a transaction, which goes on if the statement has run before."""
+        """Run a migration statement inside a transaction, ignoring errors that show it has run before."""
         self._run("SAVEPOINT step")
         self._run_ignoring(_translated(statement), _ignored_errors(statement))
         if self._connection.info.transaction_status == TransactionStatus.INERROR:
