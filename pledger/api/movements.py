@@ -20,7 +20,7 @@ from pledger.workspace.sync.session import Session
 
 
 class Drafted(NamedTuple):
-    """The drafts of a call, and the problems of the pupils who got none."""
+    """The unsigned records of pupils' moves or leavings, and the problems of the pupils who got none."""
 
     drafts: list[Draft]
     problems: list[CellProblem]

@@ -72,7 +72,7 @@ def note(work: Work, error: BaseException) -> Unforeseen:
 
 
 def counts() -> dict[Work, int]:
-    """Return how many exceptions this process has noted, for each kind of work."""
+    """Return how many unexpected exceptions this process has caught, for each kind of work."""
     return dict(_counts)
 
 

@@ -60,7 +60,7 @@ class LastingFault:
     """Logs the errors of an operation that is retried, without logging the same error twice in a row."""
 
     def __init__(self, name: str) -> None:
-        """``name`` is the name of the event."""
+        """Log the errors as events called ``name``."""
         self._name = name
         self._logged: str | None = None
 

@@ -62,7 +62,7 @@ def open_store(address: str) -> tuple[AbstractFileSystem, str]:
 
 
 class StoreSource:
-    """A static tree in a file system that fsspec can read."""
+    """Reads a ledger's published files from a file system that fsspec supports, such as S3."""
 
     def __init__(self, address: str) -> None:
         """Open the file system. Files are read only when `read`, `names` or `sizes` is called."""

@@ -105,7 +105,6 @@ def _branch_members(
     """Yield name and content of each file of a branch, in order of name. The main branch has the name ""."""
 
     def path(file: str | Tile) -> LogPath:
-        """Return the path of a file of this branch."""
         return LogPath(origin.agency, origin.era, branch, file)
 
     notes = [*COSIGNED_FILES, *map(transition_file, versions)]

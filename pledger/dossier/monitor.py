@@ -74,7 +74,7 @@ class Round:
 
 
 class Monitor:
-    """Watches the ledger of an invitation, with a copy in a folder."""
+    """Watches the ledger that an invitation names for misbehaviour, and keeps a verified copy in a folder."""
 
     def __init__(
         self, folder: Path, invitation: Invitation, connect: Connect, *, silent_hours: int, progress: Progress

@@ -28,7 +28,7 @@ Result = TypeVar("Result")
 
 
 class DirectorySource:
-    """A static tree in a directory."""
+    """Reads a ledger's published files from a directory."""
 
     def __init__(self, path: Path) -> None:
         """Read the tree in the directory ``path``, which holds the directories ``roster`` and ``log``."""
@@ -72,7 +72,7 @@ class DirectorySource:
 
 
 class ZipSource:
-    """A static tree in a ZIP. Each file is unpacked when somebody reads the file."""
+    """Reads a ledger's published files from a ZIP. Each file is unpacked only when it is read."""
 
     def __init__(self, path: Path) -> None:
         """Open the ZIP.
@@ -109,7 +109,7 @@ class ZipSource:
 
 
 class HttpSource:
-    """A static tree on a node or any web server."""
+    """Reads a ledger's published files from a node or any web server."""
 
     def __init__(self, client: HttpClient) -> None:
         """Read the tree through ``client``, from a server with ``roster`` and ``log`` in the top folder."""

@@ -117,7 +117,7 @@ class VerifiedCopy:
         return {path: len(read_file(path, bytes_max=FILE_BYTES_MAX).split()) for path in paths}
 
     def _sizes(self, rosters: Sequence[Roster]) -> Iterator[tuple[str, int]]:
-        """Yield the items of `Verified.sizes`. The work does not depend on the number of entries."""
+        """Yield a cheap summary of the copy: checkpoint sizes, signers, counts of evidence."""
         for agency in members_of(rosters):
             held = {path.name for path in self.path.glob(f"log/{agency}/*")}
             for era in sorted(int(name) for name in held if is_era(name)):
@@ -181,7 +181,7 @@ class VerifiedCopy:
         return replace(last, sizes=sizes, logs=logs)
 
     def _extended(self, log: VerifiedLog, rosters: Sequence[Roster]) -> VerifiedLog | None:
-        """Judge the leaves after a bookmark; return the new end of the log, or None if anything is wrong."""
+        """Verify the leaves added since the last run; return the log's new state, or None on any fault."""
         origin, state = log.bookmark.origin, state_at(log.bookmark, rosters)
         branch, new_ids = read_branch(self.source, origin, log.branch), list[bytes]()
         if branch is None:

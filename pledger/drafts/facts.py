@@ -73,7 +73,7 @@ def draft_facts(
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Return the drafts of some facts in their order, and all errors. The first fact is row 1.
 
-    Facts that repeat the same record give a single draft. ``source`` stands for the name of a file.
+    Facts that repeat the same record give a single draft. ``source`` is shown in place of a file name.
     """
     kinds = {name: kind for name, kind in writer.record_schema.kinds.items() if is_written_by_staff(kind)}
     by_kind, problems = dict[str, list[Draft]](), list[CellProblem]()

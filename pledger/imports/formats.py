@@ -51,7 +51,10 @@ _FOREIGN_PARTS = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadResult:
-    """The answer of the child process. Its sentences are packed (`ledger.sentence.pack`)."""
+    """What the child process that parses a file returns: the sheets, or an error.
+
+    Its messages are serialised with `ledger.sentence.pack`.
+    """
 
     sheets: list[Sheet] = field(default_factory=list)
     remark: str = ""

@@ -87,7 +87,10 @@ def is_list_of_marks(sheet: Sheet) -> bool:
 
 
 def read_marksheet(sheet: Sheet, label: str, owner: str) -> Marksheet:
-    """Return the content of a marksheet. Raises `ListMalformed`, with ``label``, for any other sheet."""
+    """Parse a filled-in marksheet; raise `ListMalformed` for any other sheet.
+
+    ``label`` names the file in errors. ``owner`` names the ledger and school that the marksheet must be from.
+    """
     if not _seals_in(sheet):
         text = Sentence("not a marksheet. Import it as a list")
         raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.none")])
@@ -116,7 +119,10 @@ def _seals_in(sheet: Sheet) -> list[str]:
 
 
 def _unseal(sheet: Sheet, owner: str) -> tuple[Heading, set[str]] | None:
-    """Return the heading, and the texts of seal and title; None unless exactly one seal matches a title."""
+    """Return the heading stored in a marksheet's hidden cell, and the texts of that cell and of the title.
+
+    Return None unless there is exactly one such cell, and its checksum matches a title.
+    """
     seals = _seals_in(sheet)
     if len(seals) != 1:
         return None

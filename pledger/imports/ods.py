@@ -72,7 +72,7 @@ def _repeated(elements: Iterator[Element], way: str) -> Iterator[tuple[range, El
 
 
 def _shown(cell: Element, struck: Set[str]) -> Shown:
-    """Return a cell's displayed text and oddity, without struck-out parts and comments."""
+    """Return a cell's text without struck-out parts and comments, and a flag such as "formula"."""
     lines = cell.findall(f"{_TEXT}p")
     text = " ".join(_text_of(line, struck) for line in lines).strip()
     if not text and (whole := " ".join(_text_of(line, set()) for line in lines).strip()):

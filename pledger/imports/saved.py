@@ -98,7 +98,7 @@ def mapping_of(reading: Reading, file: FileSheets, school: SchoolData) -> SavedM
 
 
 def _is_of_mapping(key: Key) -> bool:
-    """Return whether an answer says how the school's program writes its files, or what a word means."""
+    """Return whether an answer describes the file's layout or the meaning of a word, and so can be reused."""
     name, about = key
     if ":" in about:
         return name in _OF_WORDS

@@ -68,7 +68,10 @@ class Workbook:
             yield sheet
 
     def _elements(self, path: str, *tags: str) -> Iterator[Element]:
-        """Yield a part's elements with ``tags``, each valid until the next. A missing part has none."""
+        """Yield the elements with ``tags`` from an XML file in the archive, if that file exists.
+
+        Each element is cleared when the next is read.
+        """
         if path in self._parts:
             with self._archive.open(self._parts[path]) as stream:
                 wanted = [f"{{*}}{tag}" for tag in tags]
@@ -132,7 +135,7 @@ class Workbook:
                 sheet.put(row, column, *self._shown(cell))
 
     def _shown(self, cell: Element) -> Shown:
-        """Return a cell's displayed text and oddity, according to type and style."""
+        """Return a cell's displayed text, and a flag such as "formula", "error" or "struck" ("" if none)."""
         parts = {str(part.tag).rpartition("}")[2]: part for part in cell}
         stored = (parts["v"].text or "") if "v" in parts else ""
         style = int(cell.get("s") or 0)

@@ -133,7 +133,7 @@ class DeskReport(MapForm, frozen=True):
 
 
 def seal_content(content: Content, desk: bytes) -> bytes:
-    """Seal a proposal to the X25519 key of a desk, as the family's page does."""
+    """Encrypt a proposal for ``desk``, the receiving clerk's X25519 key, as the family's page does."""
     return crypto.seal(crypto.Sealed.PROPOSAL, desk, codec.encode(codec.plain(content)))
 
 

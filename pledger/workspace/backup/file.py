@@ -39,7 +39,7 @@ class BackupWriter:
     """Writes the parts of a backup, in their order."""
 
     def __init__(self, stream: BinaryIO, key_file: bytes, signer: SigningKey) -> None:
-        """Write the beginning, with the key file, which is encrypted with the passphrase already."""
+        """Write the backup's header and the key file, which is already encrypted with the passphrase."""
         self._stream = stream
         self._signer = signer
         self._salt = os.urandom(_SALT_BYTES)
@@ -62,7 +62,7 @@ class BackupReader:
     """Reads the parts of a backup, in their order. Raises `Malformed`, with the path, for any other file."""
 
     def __init__(self, stream: BinaryIO, path: Path) -> None:
-        """Read the beginning, up to the key file."""
+        """Read the backup's header and the key file that follows it."""
         self._stream = stream
         self.path = path
         if not has_first_line(stream, _MAGIC, path):

@@ -63,9 +63,9 @@ def compare_if_online(session: Session) -> None:
 
 
 def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
-    """Return whether the last entry of one of the school's keys is not here.
+    """Return whether this computer lacks the last entry of any of the school's staff keys.
 
-    A colleague leaves out the entries that this key may not read, so these count only ``of_all_keys``.
+    Colleagues do not send entries that this key may not read, so those count only if ``of_all_keys`` is set.
     """
     try:
         latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)

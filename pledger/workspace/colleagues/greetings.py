@@ -166,14 +166,14 @@ def _report_refused(session: Session, path: Path, problem: object) -> None:
 
 
 def make_greeting(signer: SigningKey, code: str, terms: Terms, today: int) -> Greeting:
-    """Return a greeting for the person who has read out ``code``."""
+    """Return a signed offer to add the person with the check code ``code`` as a colleague."""
     content = codec.dump(_GreetingContent(code=code, greeter=signer.public_key))
     data = seal_signed(Sealed.GREETING, content, signer, _key_of(code).public_key)
     return Greeting(code=code, terms=terms, last_day=today + JOIN_DAYS, data=data)
 
 
 def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | None:
-    """Return the key of the code's owner if she has answered in time; else None.
+    """Return the key of the person who has accepted an offer to become a colleague in time; else None.
 
     A false answer is reported and deleted, so that the true answer can take its place.
     """
@@ -194,8 +194,10 @@ def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | N
 
 
 def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeting]) -> None:
-    """Write the unexpired greetings into the shared folder. Delete this key's other greetings, and their
-    answers."""
+    """Write the unexpired offers to add colleagues into the shared folder.
+
+    Delete this key's other offers, and their answers.
+    """
     own_key, today = session.signer.public_key, day_number(session.now().date())
     wanted = {
         _path(folder, greeting.code, own_key, _GREETING): greeting.data
@@ -214,11 +216,11 @@ def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeti
 
 
 def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collection[bytes]) -> OwnCode:
-    """Look for greetings that use the code; return the code with the sender's key, or as contested if there
-    are two.
+    """Look for colleagues' offers that use this workspace's check code; return the code's new state.
 
-    ``staff`` are the keys with rights at the school. The caller stores the result before `leave_answer`, so
-    that a code is never answered for two keys.
+    The result has the sender's key, or is marked as contested if there are two senders. ``staff`` are the
+    keys with rights at the school. The caller stores the result before `leave_answer`, so that a code is
+    never answered for two keys.
     """
     greeters = {*_greeters(session, folder, own.code), *filter(None, [own.greeter])}
     if len(greeters) > 1:
@@ -253,7 +255,7 @@ def _greeters(session: Session, folder: Path, code: str) -> Iterator[bytes]:
 
 
 def leave_answer(folder: Path, own: OwnCode) -> None:
-    """Keep the answer in the folder for as long as the accepted greeting is there."""
+    """Keep the answer to a colleague's offer in the shared folder for as long as the offer is there."""
     path = _path(folder, own.code, own.greeter, _GREETING)
     with disk_errors(path):
         is_awaited = bool(own.greeter) and path.is_file()

@@ -62,8 +62,10 @@ class ReadingRights:
         return stored.without(withheld) if withheld else stored
 
     def register_part(self, file: ColleagueFile) -> ColleagueFile:
-        """Return a file without the slips, ways of leaving, missing marks and feed's rows that she may not
-        read."""
+        """Return a file for the colleague without the data that she may not read.
+
+        That can be slips, how pupils left, excused marks, and the rows of automatic imports.
+        """
         file = replace(file, pupils_use=self._pupils_use(), is_names_only=not self.scopes)
         if not self._covers_all(KEY_KIND):
             file = replace(file, pupils=tuple(map(_without_slips, file.pupils)), slip_events=())
@@ -92,7 +94,7 @@ class ReadingRights:
         )
 
     def _own_versions(self, pseudonyms: Sequence[bytes]) -> frozenset[bytes]:
-        """Return the colleague's `own_versions` among the records about some pupils."""
+        """Return the hashes of the colleague's own records about some pupils, and of their later versions."""
         held = self.index.records(set(pseudonyms)) if pseudonyms else []
         entries = self.index.summaries({indexed.entry_id for indexed in held}) if held else []
         hers = {entry.entry_id for entry in entries if entry.summary.author == self.key}

@@ -110,7 +110,7 @@ class SharedRecords:
 
     @property
     def role_note(self) -> str:
-        """The sentence that names the kinds in `not_for_role`; "" if there are none."""
+        """A sentence naming the shared kinds of records that the user may not read; "" if none."""
         kinds = "; ".join(spoken("title", kind) for kind in self.not_for_role)
         return kinds and say(
             "The family also shares records that your role is not allowed to read: {kinds}.", kinds
@@ -168,7 +168,7 @@ def _reading_order(record: SharedRecord) -> list[str]:
 
 
 def asked_before(session: Session) -> list[AnsweredQuery]:
-    """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
+    """Return the queries for shared records, except those whose notes staff reported as destroyed."""
     return list(QUERIES.read(session.store))
 
 
@@ -192,10 +192,10 @@ def fetch_ended_shares(session: Session) -> tuple[list[AnsweredQuery], list[Ledg
 
 
 def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
-    """Report to the node, and so to the family, that all notes from an ended query are destroyed.
+    """Tell the node, and so the family, that staff have destroyed their notes on records that were shared.
 
-    ``ending`` is the number or the last digits. Raises `Usage` if no query fits, or if the sharing has not
-    ended.
+    ``ending`` is the family's sharing number, or its last digits. Raises `Usage` if no query fits, or if the
+    sharing has not ended.
     """
     digits, ledger_id = re.sub("[^0-9]", "", ending), session.workspace.ledger_id
     matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
@@ -212,7 +212,10 @@ def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
 
 
 def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None:
-    """Report the notes of these queries as destroyed, and forget them; raise `Usage` if one has not ended."""
+    """Report that staff have destroyed their notes on these shared records, and forget the queries.
+
+    Raises `Usage` if a family is still sharing.
+    """
     for ended in queries:
         if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(

@@ -85,11 +85,11 @@ class FeedRun:
 def run_feed(
     session: Session, source: FeedSource, *, confirmed: int | None = None, dry_run: bool = False
 ) -> FeedRun:
-    """Sign what is new or changed in a source, and send the rest to the colleagues as cases.
+    """Import an export of the school's system: sign new and changed rows, send doubtful ones to staff.
 
-    ``confirmed`` is the number of corrections that a person has allowed. With ``dry_run`` nothing is signed,
-    and the list stays as it is. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a
-    key that is no feed's. Nothing is signed then.
+    ``confirmed`` is the number of corrections that a person has allowed. With ``dry_run`` nothing is signed
+    or sent for a decision. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a key
+    without the role "feed". Nothing is signed then.
     """
     catch_up_or_raise(session, "receipts")
     if not any(one.key == session.signer.public_key and one.role == FEED for one in session.colleagues()):
@@ -137,7 +137,7 @@ def correction_to(builder: Corrector, old: Record, draft: Draft) -> Correction:
 
 
 def problems_by_row(plan: ListPlan) -> dict[tuple[str, str], list[CellProblem]]:
-    """Return the problems of a plan by `Draft.where`."""
+    """Group the problems of an import by file and row (`Draft.where`)."""
     by_row = dict[tuple[str, str], list[CellProblem]]()
     for problem in plan.problems:
         by_row.setdefault(problem.where, []).append(problem)
@@ -192,13 +192,13 @@ class _Comparison:
         self._changed = [(draft, case) for draft, case in self._found if case.reason == "held"]
 
     def unconfirmed(self, confirmed: int | None) -> list[FeedCase]:
-        """Return the corrections that nobody has confirmed, in the office or by their number."""
+        """Return the corrections that nobody has confirmed, in the office or by their count ``confirmed``."""
         return [
             case for _, case in self._changed if case.decision == "open" and confirmed != len(self._changed)
         ]
 
     def outcome(self, confirmed: int | None, recent: int) -> tuple[FeedRun, tuple[FeedCase, ...]]:
-        """Return the run before anything is signed, and all cases of the new list."""
+        """Return the run's result before signing, and all rows and records for people to decide on."""
         unconfirmed = self.unconfirmed(confirmed)
         is_held = bool(unconfirmed) and (
             (len(unconfirmed) + recent) * CORRECTED_ONE_IN > len(self._own)
@@ -229,7 +229,10 @@ class _Comparison:
         return [correction_to(builder, self._own[case.record], draft) for draft, case in self._changed]
 
     def _case_of(self, draft: Draft, problems: Sequence[CellProblem]) -> FeedCase:
-        """Return the case of a row that cannot be signed as a new record. Each correction is ``held``."""
+        """Describe, for a person to decide, why a row cannot be signed as a new record.
+
+        A plain correction of the feed's own record gets the reason ``held``.
+        """
         existing = next(
             (one.existing for one in problems if one.existing and one.correction is not None), None
         )
@@ -251,13 +254,13 @@ class _Comparison:
         return self._continued(case)
 
     def _continued(self, case: FeedCase) -> FeedCase:
-        """Return a case with the time and the decision from the last run; a new case starts now."""
+        """Return a doubtful row with its time and decision from the last run; a new one starts now."""
         return self._before.get(case.key) or replace(case, since_ms=self._now_ms)
 
     def _missing(self) -> Iterator[FeedCase]:
-        """Yield a case for each record from this source whose row has disappeared.
+        """Yield a `FeedCase` for each record from this source whose row has disappeared.
 
-        A journal drops past school years and pupils who have left, so their records are not reported.
+        A school's system drops past school years and pupils who have left, so their records are not reported.
         """
         drafts, tags = self._rows.drafts, self._session.outbox.tags
         facts = {tags.fact(draft.pseudonym, draft.identity) for draft in drafts}

@@ -71,7 +71,7 @@ def hold_edited_rows(
     """Return the drafts that can be imported, and a problem for each edited row that would duplicate its
     record.
 
-    ``origins`` are those of `ReturnedDownload`.
+    ``origins`` maps the changed rows of an exported file to the hash prefixes of their records.
     """
     history, claims = session.history(), Counter(origins.values())
     others, problems = list[Draft](), list[CellProblem]()
@@ -131,7 +131,7 @@ def _edited_problem(session: Session, history: History, old: Record, draft: Draf
 def differences_in(
     session: Session, drafts: Sequence[Draft], problems: Sequence[CellProblem]
 ) -> list[Difference]:
-    """Return the differences among the problems of some drafts. A row with a further problem has none."""
+    """Return the rows whose only problem is that an existing record has other values."""
     history, differences = session.history(), list[Difference]()
     counts = Counter(problem.where for problem in problems)
     by_place = {draft.where: draft for draft in drafts} if problems else {}

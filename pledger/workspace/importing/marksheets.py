@@ -176,7 +176,7 @@ def _account_of(view: WorkspaceView, sheet: _ReadSheet, plan: ListPlan) -> Sheet
 
 
 def _remarks(view: WorkspaceView, sheet: Marksheet, marked: Sequence[Pupil]) -> Iterator[str]:
-    """Yield the pupils without a mark, even if their rows were deleted; those who have left; other texts."""
+    """Yield remarks on a marksheet: pupils without a mark (even in deleted rows), leavers, ignored text."""
     heading, with_mark = sheet.heading, {row.name for row in sheet.marked}
     expected = view.gradebook(heading.year).expected_in(class_of(heading), heading.term)
     names = [in_line(view.name_of(pupil)) for pupil in expected]

@@ -16,7 +16,7 @@ MAPPINGS = SealedValue("import_mappings", tuple[SavedMapping, ...])
 
 
 def remember(store: SealedStore, mapping: SavedMapping) -> None:
-    """Store a mapping in place of the earlier mapping of its headers, durable on return."""
+    """Durably store an import's column mapping, replacing the earlier one for files with the same headers."""
     earlier = MAPPINGS.read(store)
     if mapping.headers and earlier[-1:] != (mapping,):
         others = [other for other in earlier if other.headers != mapping.headers]

@@ -112,9 +112,9 @@ def enrolled_by_two(pupils: Mapping[str, Pupil]) -> list[tuple[Pupil, Pupil]]:
 
 
 def earlier_stays(pupils: Mapping[str, Pupil], pupil: Pupil) -> list[Pupil]:
-    """Return the lines of a child's earlier stays at the school, the newest first.
+    """Return the register's lines for a returning child's earlier periods at the school, newest first.
 
-    A child who came back under the same local id is joined without a question (`Pupil.as_former`).
+    A child who came back under the same local id is linked to them automatically (`Pupil.as_former`).
     """
     before = dict[bytes, list[Pupil]]()
     for line in pupils.values():
@@ -292,8 +292,10 @@ class Pupil:
         return replace(self, second_number=number, number_version=version)
 
     def with_newer_return(self, other: Pupil) -> Pupil:
-        """Return a copy of the pupil with the newer of the two `returned_as`. Ties are broken alike on all
-        computers."""
+        """Return a copy of the pupil with the newer of two answers to whether, and as whom, she came back.
+
+        Ties are broken alike on all computers.
+        """
         version, pseudonym = max((line.return_version, line.returned_as) for line in (self, other))
         return replace(self, returned_as=pseudonym, return_version=version)
 

@@ -33,7 +33,7 @@ def next_class(pupil: Pupil) -> str:
 
 
 def level_to_type(class_name: str, level: str) -> str:
-    """Return the year of study that a form needs beside a name; "" if the name states this year."""
+    """Return the year of study to fill in beside a class name; "" if the name already states it."""
     return "" if level == level_in(class_name) else level
 
 

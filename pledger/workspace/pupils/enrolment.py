@@ -222,7 +222,10 @@ class _ChildFinder:
         *,
         again: bool,
     ) -> None:
-        """Index the class register. ``before`` are pupils of refused enrolments; ``said`` has choices."""
+        """Index the class register. ``before`` are the pupils of refused enrolments.
+
+        For ``said`` and ``again`` see `read_enrolment`.
+        """
         register = session.register
         self._unit, self._said, self._again = session.workspace.settings.unit, said, again
         self._by_number = by_number(register.pupils.values())
@@ -273,7 +276,10 @@ class _ChildFinder:
         return row._replace(cells={**cells, **follows}, faults={**faults, **row.faults})
 
     def _find_in_class(self, name: str, class_name: str, *, has_number: bool) -> Pupil | None:
-        """Find a pupil by name. A row with an unknown second number means no pupil who has one."""
+        """Find a pupil by name and class.
+
+        If the row has an unknown second number (``has_number``), skip the pupils who have a second number.
+        """
         for pupil in self._namesakes.called(name):
             is_classmate = pupil.is_enrolled and loose(pupil.class_name) == loose(class_name)
             is_other = pupil.alias_of or (has_number and pupil.second_number)

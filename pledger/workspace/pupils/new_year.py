@@ -46,7 +46,7 @@ class Step(NamedTuple):
 
     @property
     def fault(self) -> str:
-        """Why the step cannot be signed, or ""."""
+        """Why this planned move to the next class cannot be signed, or ""."""
         if self.exit_type:
             return ""
         if not self.class_name:
@@ -94,7 +94,10 @@ class ExpectedChild(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class YearDraft:
-    """The steps into a new school year that are not signed yet. Bytes are pseudonyms, and days are ISO."""
+    """The unsigned plan for a new school year: who moves up, leaves or joins.
+
+    Pupils are identified by pseudonym, and days are ISO dates.
+    """
 
     year: int = 0
     """The calendar year in which the school year begins."""
@@ -113,7 +116,7 @@ class YearDraft:
     """Pupils whose step was replaced or dropped, because their class changed after the step was made."""
 
     def day_of(self, pupil: Pupil) -> str:
-        """Return the day of a pupil's step."""
+        """Return the day on which a pupil is planned to leave, or to start in the new class."""
         step = self.steps[pupil.pseudonym]
         return step.day or (self.last_day if step.exit_type else self.first_day)
 
@@ -143,7 +146,7 @@ class YearDraft:
         return all(movement.day >= f"{self.year}-06-01" for movement in pupil.movements if movement.day)
 
     def day_fault(self, day: str, *, is_last: bool) -> str:
-        """Return why a text cannot be a leaver's last day, or else a first day; "" if it can."""
+        """Return why ``day`` cannot be a leaver's last day (``is_last``) or a first day in class, or ""."""
         earliest = f"{self.year}-05-01" if is_last else f"{self.year}-08-01"
         try:
             is_fitting = earliest <= day == date.fromisoformat(day).isoformat() <= f"{self.year}-12-31"
@@ -160,7 +163,7 @@ _DRAFT = SealedValue("new_year", YearDraft)
 
 
 def read_draft(store: SealedStore, register: Register, record_schema: RecordSchema, today: date) -> YearDraft:
-    """Return the draft of the school year that is next or has just begun, with a step for each open pupil."""
+    """Return the plan for the school year that is next or has just begun, updated by `refresh_draft`."""
     year = today.year - (today.month < PREPARED_FROM_MONTH)
     draft = _DRAFT.read(store)
     if draft.year != year:
@@ -176,8 +179,7 @@ def write_draft(store: SealedStore, draft: YearDraft) -> None:
 
 
 def refresh_draft(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
-    """Return the draft without the steps and newcomers that are done, and with a proposed step for each other
-    pupil."""
+    """Update the new year's plan: drop finished changes, and propose one for each pupil who has none."""
     here = [pupil for pupil in pupils if pupil.is_here]
     steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
     by_class = dict[tuple[str, str], list[Step]]()
@@ -208,7 +210,7 @@ def refresh_draft(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
 
 
 def _has_open_step(draft: YearDraft, pupil: Pupil) -> bool:
-    """Return whether a pupil has a step that is neither done nor made for another class."""
+    """Return whether a pupil's planned move or leaving is not done yet, and still fits her enrolment."""
     step = draft.steps.get(pupil.pseudonym)
     if step is None or (draft.has_begun(pupil) and loose(step.class_name) == loose(pupil.class_name)):
         return False
@@ -239,7 +241,10 @@ def _still_expected(
 
 
 def _is_enrolled_as(child: ExpectedChild, pupil: Pupil) -> bool:
-    """Return whether a pupil is the child. A pupil who was added by hand has a number made from the class."""
+    """Return whether an enrolled pupil is the expected newcomer ``child``.
+
+    A pupil who was added by hand has a generated local id, so name and class are compared instead.
+    """
     if child.local_id and not pupil.local_id.startswith(f"{pupil.class_name}-"):
         return child.local_id == pupil.local_id and is_named(pupil.name, child.name)
     return loose(pupil.class_name) == loose(child.class_name) and is_named(pupil.name, child.name)
@@ -254,7 +259,7 @@ def _enrolment_of(pupil: Pupil) -> bytes:
 
 
 def usual_step(steps: Iterable[Step]) -> Step:
-    """Return the step that most pupils of a class take."""
+    """Return the most common of the changes that are planned for a class's pupils in the new year."""
     return Counter(steps).most_common(1)[0][0]
 
 
@@ -283,7 +288,7 @@ def progress_of(register: Register, draft: YearDraft, today: date) -> dict[str, 
 
 
 def check_draft(draft: YearDraft) -> None:
-    """Raise `Usage` unless the days lie in the summer and autumn of the year, and each class has a level."""
+    """Raise `Usage` unless the new year's plan has dates in summer or autumn, and a level for each class."""
     faults = [draft.day_fault(draft.last_day, is_last=True), draft.day_fault(draft.first_day, is_last=False)]
     if draft.last_day >= draft.first_day:
         faults.append(Sentence("the last day of the leavers must be before the first day of the new year"))

@@ -21,7 +21,7 @@ from pledger.workspace.store.register import Register
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListedDraft:
-    """A draft with a list applied, and the remarks about the list."""
+    """The new year's plan after a class list or a list of leavers was applied, and remarks for the user."""
 
     draft: YearDraft
     remarks: Sequence[str]
@@ -110,7 +110,10 @@ def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -
 
 
 def _remarks(before: YearDraft, after: YearDraft, early: int) -> list[str]:
-    """Return what a class list has changed that a person may not expect. ``early`` counts unused days."""
+    """Return remarks on surprising effects of a class list on the new year's plan.
+
+    ``early`` is the number of rows whose date was ignored as too early.
+    """
     names = {child.name for child in after.newcomers}
     dropped = [child.name for child in before.newcomers if child.name not in names]
     remarks = list[str]()
@@ -206,7 +209,8 @@ class _RowMatcher:
     def _called(self, row: Row) -> list[Pupil]:
         """Return the pupils with a row's name whom no row names by number, and who can reach the row's class.
 
-        Nobody goes back, or skips two levels. With another number, only the planned level shows the pupil.
+        A pupil can stay at a level, or go up one or two. If the row has a local id that is not the pupil's,
+        the row's level must be the one planned for the pupil.
         """
         name, level = row.cells.get("name", ""), _level_of(row)
         return [

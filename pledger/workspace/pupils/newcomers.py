@@ -130,7 +130,7 @@ def _fault_of(value: object) -> str:
 
 
 def _objections(newcomer: Newcomer, row: Row, child: ListedChild) -> Iterator[CellProblem]:
-    """Yield the question about a child unless it is answered, and each value that would be changed."""
+    """Yield any unconfirmed warning about a child, and a problem for each value that would be altered."""
     code = _DOUBTS.get(child.state)
     if code and child.text and code not in newcomer.confirmed:
         yield row.problem(LOCAL_ID, child.text, code)

@@ -49,7 +49,7 @@ def add_marks(session: Session, typed: Sequence[str]) -> None:
 def remove_from_list(session: Session, name: ListName, typed: str) -> None:
     """Remove a subject or a mark from the school's list; raise `Usage` if not listed. Signed marks stay.
 
-    A second name that a colleague has added is removed too, or it would take the place of the first.
+    Synonyms that a colleague has added are removed too, or they would take its place.
     """
     lists, text = read_lists(session.store), clean(typed)
     if text not in (lists.marks if name == "value" else lists.subjects):

@@ -17,7 +17,7 @@ from pledger.workspace.sync.session import Session
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TypedList:
-    """The verdicts on typed records. Problems and doubts have their pupil."""
+    """The result of checking records that were typed by hand: new, known, problems and warnings, by pupil."""
 
     new: Sequence[tuple[Pupil, Record]]
     known: Sequence[Pupil]

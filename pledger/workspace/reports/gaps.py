@@ -112,9 +112,9 @@ def lacks_own_records(gaps: Iterable[Gap]) -> bool:
 def _are_records_missing(view: WorkspaceView, pupils: Collection[Pupil]) -> bool:
     """Return whether this computer has a pupil's name, but not all of the school's records about her.
 
-    That is so while the node has yet to send them. From colleagues, records come in the order of signing, so
-    the first records stand for the rest. A key that may read none of these can tell only whether a colleague
-    has ever sent anything.
+    That is so while a download from the node is pending. Colleagues send records in the order of signing, so
+    only a pupil's first records (notice, enrolment) are looked for. A key that may read neither can tell only
+    whether a colleague has ever sent anything.
     """
     if any(map(view.is_still_to_fetch, pupils)):
         return True

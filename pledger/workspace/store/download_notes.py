@@ -52,7 +52,7 @@ _NOTES = SealedValue("downloads", tuple[DownloadNote, ...])
 
 
 def read_downloads(store: SealedStore) -> tuple[DownloadNote, ...]:
-    """Return the notes of all downloads, the oldest first."""
+    """Return the list of files with records that were exported from this workspace, the oldest first."""
     return _NOTES.read(store)
 
 
@@ -64,13 +64,13 @@ def note_download(store: SealedStore, name: str, day: str, file: RecordFile) -> 
 
 
 def add_downloads(store: SealedStore, notes: Iterable[DownloadNote]) -> None:
-    """Store notes. Each replaces an earlier note of the same file."""
+    """Add to the list of exported files. Each item replaces an earlier item for the same file."""
     by_file = {(note.name, note.digest): note for note in (*read_downloads(store), *notes)}
     _NOTES.write(store, tuple(by_file.values()))
 
 
 def forget_download(store: SealedStore, note: DownloadNote) -> None:
-    """Delete the note of a file that a person has deleted."""
+    """Remove a file that a person has deleted from the list of exported files."""
     _NOTES.write(store, tuple(known for known in read_downloads(store) if known != note))
 
 

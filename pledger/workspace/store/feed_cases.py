@@ -46,7 +46,7 @@ def _digest(value: object) -> bytes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FeedCase:
-    """A row of a source, or a record without a row, about which a person decides."""
+    """What an automatic import leaves to a person: a doubtful row, or a record whose row is gone."""
 
     reason: CaseReason
     pseudonym: bytes = b""
@@ -65,24 +65,23 @@ class FeedCase:
 
     @property
     def row(self) -> bytes:
-        """The `row_digest` of the case's row."""
+        """The digest of the imported row's pupil, kind and values (`row_digest`)."""
         return row_digest(self.pseudonym, self.kind, self.fields)
 
     @property
     def key(self) -> bytes:
-        """A digest that is equal for the same case in every run."""
+        """A digest that identifies the same doubtful row or record in every run of the import."""
         return _digest([self.reason, self.row, self.record, self.written, self.texts])
 
     @property
     def name(self) -> str:
-        """The case's id in forms and decisions: a hash of its content, so a decision cannot apply to a
-        changed case."""
+        """The id in forms and decisions: a content hash, so a decision cannot apply to a changed row."""
         return _digest([self.key, self.since_ms]).hex()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FeedList:
-    """The cases of a feed's source, and the times of the last runs."""
+    """The rows and records that an automatic import has left to people, and its last run times."""
 
     read_ms: Natural = 0
     """Time of the last run that could read the source (milliseconds since 1970)."""
@@ -91,7 +90,7 @@ class FeedList:
     cases: tuple[FeedCase, ...] = ()
 
     def decided(self, decisions: CaseDecisions) -> FeedList:
-        """Return the list with decisions about its open cases. The first decision about a case stands."""
+        """Return the list with ``decisions`` applied to its undecided items. An earlier decision is kept."""
         cases = (
             replace(case, decision=decisions.get(case.name, "open")) if case.decision == "open" else case
             for case in self.cases
@@ -107,18 +106,18 @@ _RECEIVED: SealedValue[dict[bytes, FeedLists]] = SealedValue("feed_lists", dict[
 
 
 def received_lists(store: SealedStore) -> dict[bytes, FeedLists]:
-    """Return the lists that feeds have sent, by the feed's key, with the decisions that were made here."""
+    """Return each feed's lists of doubtful rows, by the feed's key, with the decisions made here."""
     return dict(_RECEIVED.read(store))
 
 
 def decisions_for(store: SealedStore, feed: bytes) -> CaseDecisions:
-    """Return the decisions about the current cases of the feed with the key ``feed``."""
+    """Return the staff's decisions about the doubtful rows of the automatic import with the key ``feed``."""
     cases = (case for listed in received_lists(store).get(feed, {}).values() for case in listed.cases)
     return {case.name: case.decision for case in cases if case.decision != "open"}
 
 
 def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int) -> None:
-    """Store a feed's newest lists in place of the earlier lists. Decisions about lasting cases stay.
+    """Replace a feed's lists of doubtful rows, and keep the decisions about rows that are still listed.
 
     A time in the future counts as now. Otherwise it would silence the warning about a source that has
     stopped.
@@ -132,14 +131,14 @@ def receive_lists(store: SealedStore, feed: bytes, lists: FeedLists, now_ms: int
 
 
 def delete_other_feed_lists(store: SealedStore, feeds: set[bytes]) -> None:
-    """Delete the lists of all feeds whose keys are not in ``feeds``."""
+    """Delete the lists of doubtful rows from all feeds whose keys are not in ``feeds``."""
     received = received_lists(store)
     if received.keys() - feeds:
         _RECEIVED.write(store, {feed: lists for feed, lists in received.items() if feed in feeds})
 
 
 def note_case_decisions(store: SealedStore, decisions: CaseDecisions) -> None:
-    """Store decisions in the own lists and in the received lists. Unknown names are skipped."""
+    """Store decisions about a feed's doubtful rows, in own and in received lists. Skip unknown rows."""
     if not decisions:
         return
     if own := OWN_LISTS.read(store):

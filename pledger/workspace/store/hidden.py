@@ -117,7 +117,7 @@ def note_erased(store: SealedStore, records: Iterable[Record], day: int) -> None
 
 
 def note_slip_events(store: SealedStore, events: Iterable[SlipEvent]) -> None:
-    """Store the events that are new, durable on return."""
+    """Durably store staff requests that issued or ended a slip, or withdrew a request; skip known ones."""
     known, changed = SLIP_EVENTS.read(store), dict[bytes, tuple[SlipEvent, ...]]()
     for event in events:
         if event not in (before := known.get(event.pseudonym, ())):
@@ -126,5 +126,5 @@ def note_slip_events(store: SealedStore, events: Iterable[SlipEvent]) -> None:
 
 
 def all_slip_events(store: SealedStore) -> tuple[SlipEvent, ...]:
-    """Return the events of all pupils' slips, sorted."""
+    """Return, sorted, all stored staff requests that issued or ended a slip, or withdrew a request."""
     return tuple(sorted(event for events in SLIP_EVENTS.read(store).values() for event in events))

@@ -150,7 +150,7 @@ class OutboxEntry:
         )
 
     def with_renamed_pupils(self, pupils: Mapping[bytes, Pupil]) -> OutboxEntry:
-        """Return the entry with new lines, by pseudonym, in its pending changes to the class register."""
+        """Return the entry with ``pupils`` replaced in its pending changes to the class register."""
         changes = (
             replace(change, pupil=pupils.get(change.pupil.pseudonym, change.pupil)) for change in self.changes
         )
@@ -197,7 +197,10 @@ class Outbox:
         *,
         box: Box = "own",
     ) -> None:
-        """Use the entries of ``box``. ``record_schema`` says which records state the same fact."""
+        """Open the own entries, or with ``box="shared"`` the colleagues'.
+
+        ``record_schema`` says which records state the same fact.
+        """
         self._cache: dict[str, tuple[bytes, OutboxEntry]] = {}
         """Entry id in hex to the SHA-256 of the row, and the entry. A command reads its entries many
         times."""
@@ -540,7 +543,7 @@ def count_unsent(path: Path) -> int | None:
 
 
 def count_stages(path: Path) -> Counter[str]:
-    """Return how many own entries in a database have each `OutboxEntry.word`. Needs no key."""
+    """Count the own entries in a database by state: waiting, accepted, certified, refused. Needs no key."""
     query = "SELECT stage, count(*) FROM entries WHERE box = 'own' GROUP BY stage"
     with reading(path) as database:
         stages = Counter(dict(database.execute(query).fetchall()))

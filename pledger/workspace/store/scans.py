@@ -37,7 +37,7 @@ def scan_of(record: Record) -> str:
 
 
 def scan_topic(tags: Tags, name: str) -> int:
-    """Return the topic of the index for the scan with the hash ``name``."""
+    """Return the search tag under which the index lists the scanned file with the hash ``name``."""
     return tags.topic("scan", name.encode())
 
 

@@ -66,7 +66,7 @@ class SchoolLists:
         return self if self.subject(text) else replace(self, subjects=(*self.subjects, text))
 
     def findings(self, fields: Mapping[str, Any]) -> Iterator[Finding]:
-        """Yield the conflicts between a record's fields and the lists. Only marks can conflict."""
+        """Yield a finding if the school's lists spell a record's subject differently or lack its mark."""
         subject = fields.get("subject_title", "")
         if subject and (listed := self.subject(subject)) not in ("", subject):
             message = Sentence("the school calls this subject «{name}»: write it the same way", listed)
@@ -109,9 +109,9 @@ def read_lists(store: SealedStore) -> SchoolLists:
 
 
 def decide(store: SealedStore, name: ListName, texts: Iterable[str], state: State, now_ms: int) -> None:
-    """Add texts to a list in their order, or remove them, durably.
+    """Add ``texts`` to the school's list of subjects or marks in their order, or remove them, durably.
 
-    The decisions count as the newest, even if this computer's clock is behind a colleague's clock.
+    These changes count as the newest, even if this computer's clock is behind a colleague's clock.
     """
     earlier = DECISIONS.read(store)
     first_ms = max([now_ms, *(time_ms + 1 for time_ms, _ in earlier.values())])
@@ -129,7 +129,7 @@ def note_subjects(store: SealedStore, records: Iterable[Mapping[str, Any]], now_
 
 
 def note_decisions(store: SealedStore, decisions: Decisions) -> None:
-    """Store decisions about the lists, durably. Older decisions and texts that are no lines are ignored."""
+    """Durably merge changes to the school's lists of subjects and marks. Skip outdated and invalid ones."""
     DECISIONS.merge(store, {key: decision for key, decision in decisions.items() if not line_problem(key[1])})
 
 

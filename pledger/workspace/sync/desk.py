@@ -36,11 +36,12 @@ DESK = SealedValue("desk", Desk)
 
 
 def fetch_desk(session: Session, *, is_chosen: bool = False) -> DeskReport | None:
-    """Ask which key receives the school's proposals, and store the answer in `DESK`.
+    """Ask which key receives the families' proposals for the school, and store the answer in `DESK`.
 
-    Returns None if this key may not receive proposals, or the node is too old. If a restore of the node
-    closed this key's desk, opens it again. The node's word alone never opens it: ``is_chosen`` says that the
-    clerk has just asked for the desk. Raises `Unreachable` without the node.
+    Returns None if this key may not receive proposals, or the node is too old. If a restored node has
+    forgotten that this key receives them, registers the key again. The node alone cannot make this key the
+    receiver: the clerk must have asked for it, earlier or just now (``is_chosen``). Raises `Unreachable`
+    without the node.
     """
     before, school = DESK.read(session.store), {"school": session.workspace.settings.unit}
     try:

@@ -105,7 +105,7 @@ class _Held:
 
 
 def cases_in(hidden: HiddenRecords) -> list[Case]:
-    """Return a case for each pupil with records that lack a proof; the undecided and oldest cases first."""
+    """Group by pupil the records reported as destroyed without proof; undecided and oldest groups first."""
     groups = dict[tuple[bytes, bool], dict[bytes, Reported]]()
     for name, reported in sorted(hidden.reported.items()):
         if reported.verdict in ("unchecked", "unproven", "kept"):
@@ -228,7 +228,7 @@ class Erasures:
         return Judged(proven=len(justified) - len(due), destroyed=destroyed)
 
     def cases(self, names: Iterable[str] | None = None) -> list[Case]:
-        """Return all cases, or the cases with these names; raise `Usage` for an unknown name."""
+        """Return all unproven erasures by pupil, or those in ``names``; raise `Usage` for an unknown name."""
         cases = {case.name: case for case in cases_in(HIDDEN.read(self.store))}
         wanted = list(dict.fromkeys(cases if names is None else names))
         for name in wanted:
@@ -240,7 +240,7 @@ class Erasures:
         return [cases[name] for name in wanted]
 
     def keep(self, cases: Iterable[Case]) -> int:
-        """Show the records of these cases again, as a person has decided; return their number."""
+        """Show the records of these unproven erasures again, as a person has decided; return their number."""
         hidden = HIDDEN.read(self.store)
         kept = {
             name: replace(hidden.reported[name], verdict="kept") for case in cases for name in case.records
@@ -249,7 +249,7 @@ class Erasures:
         return len(kept)
 
     def destroy(self, cases: Iterable[Case]) -> int:
-        """Destroy the records of these cases at once, as a person has decided; return their number."""
+        """Destroy the records of these unproven erasures now, as a person decided; return their number."""
         return self._destroy(HIDDEN.read(self.store), {name for case in cases for name in case.records})
 
     def _destroy(self, hidden: HiddenRecords, names: Set[bytes]) -> int:
@@ -281,10 +281,10 @@ class Erasures:
         return self.today >= report.hidden_day + DAYS_HIDDEN
 
     def _needs_verdict(self, report: Reported) -> bool:
-        """Return whether a record is new, or its destruction is due.
+        """Return whether a reported erasure must be checked now: it is new, or the copy's destruction is due.
 
-        A record without proof is judged once a day: the record's last day may pass, or a colleague's entry
-        may arrive.
+        An unproven erasure is checked once a day: the retention period may end, or a colleague's entry may
+        arrive.
         """
         if report.verdict in ("proven", "expired"):
             return self._is_due(report)

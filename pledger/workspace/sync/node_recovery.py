@@ -99,7 +99,7 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
 
 
 def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
-    """Return all kept requests in the order of signing, in groups that fit into a ``resend``."""
+    """Return the requests that this key signed for families, oldest first, in batches for resending."""
     requests = sorted(REQUESTS.read(store).values(), key=lambda request: request.envelopes()[0].created_ms)
     return [requests[at : at + RESENT_MAX] for at in range(0, len(requests), RESENT_MAX)]
 
