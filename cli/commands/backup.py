@@ -208,7 +208,7 @@ def restore_node(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Restoring:
-    """The two ways to restore a stopped node. Each asks, does the work, and shows the answer."""
+    """Restores a stopped node interactively, either from a backup or with new keys."""
 
     directory: Path
     passphrase_file: Path | None

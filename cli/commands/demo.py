@@ -439,7 +439,8 @@ def _record_five_years(run: DemoRun) -> int:
 
 
 def _open_portfolio(run: DemoRun) -> dict[str, str]:
-    """Open the sample pupil's three slips, and propose a diploma. Return the page's address and digits."""
+    """Activate the sample pupil's three slips, and send her school a diploma to record. Return the address of
+    the family's page and the family's secret number."""
     digits, slips = draw_digits(os.urandom), []
     for home in WORKSPACES_OF_PUPIL.values():
         with contextlib.redirect_stderr(io.StringIO()), open_session(Path(home), None) as clerk:

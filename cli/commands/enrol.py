@@ -231,7 +231,7 @@ def _sign(
 
 
 def _confirm(values: Table, notice_file: Path) -> None:
-    """Ask about the notice, and then separately about the values. Raises unless both answers are yes."""
+    """Ask whether the family has the privacy notice, then whether to sign; raise unless both are yes."""
     where = say("The privacy notice is in {path}", notice_file)
     if not output.ask_yes(say("Has the family been given this notice?"), where):
         raise Usage(
@@ -299,7 +299,7 @@ def _model_notice(session: Session, *, offline: bool) -> ModelNotice:
 def _notice(
     session: Session, named: str | None, day: datetime.date, *, offline: bool
 ) -> tuple[ShownNotice, Path]:
-    """Return the notice's hash and date, and the notice's file. Print a model notice on first use."""
+    """Return the privacy notice's hash and date, and its file. Print the model notice on first use."""
     if named not in (None, MODEL):
         return ShownNotice(text_hash=hash_file(Path(named)), shown_on=day), Path(named)
     model, home = _model_notice(session, offline=offline), session.workspace.home

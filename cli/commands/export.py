@@ -230,15 +230,16 @@ def _choose_sources(
 
 
 def _rank(newest: PublishedBranch, eras: Sequence[Origin]) -> tuple[int, ...]:
-    """Rank a log's source by the size of the ``newest`` era, then fork files, then outside witnesses."""
+    """Return a sort key for copies of a log: the size of the ``newest`` era, the number of files about forks,
+    and whether outside witnesses have cosigned."""
     fork_files = sum(_count_fork_files(newest.source, origin) for origin in eras)
     return newest.checkpoint.size, fork_files, newest.read(WITNESSED_FILE) is not None
 
 
 def _check_one_history(sources: Sequence[Source], chosen: Source, origin: Origin, *, may_lag: bool) -> None:
-    """Raise `Rewritten` if another source has a checkpoint that ``chosen`` lacks.
+    """Raise `Rewritten` if another source has a checkpoint that the source ``chosen`` for export lacks.
 
-    With ``may_lag``, such a checkpoint is accepted unless it contradicts another checkpoint.
+    If ``may_lag`` is true, ``chosen`` may be out of date: only contradicting checkpoints are an error.
     """
     branches = [branch for source in sources for branch in read_branches(source, origin)]
     exported = read_branches(chosen, origin)

@@ -425,7 +425,7 @@ def _describe_keys(roster: Roster) -> list[Part]:
 
 
 def _kinds_table(roster: Roster) -> Table:
-    """Return a table with the terms of each kind of record, and of each variant."""
+    """Return a table with the legal basis, retention and writers of each kind of record and variant."""
     named = list[tuple[str, Kind]]()
     for kind in roster.record_schema.kinds.values():
         named.append((kind.name, kind))

@@ -302,9 +302,9 @@ def _details(report: Report, findings: Findings, outcome: AuditOutcome | None) -
 def _value_of(
     report: Report, findings: Findings, meaning: Sequence[str], notes: Sequence[str]
 ) -> dict[str, Any]:
-    """Return the report for ``--json``. Only ``said`` depends on the language.
+    """Return the verification report for ``--json``. Only its member ``said`` is translated.
 
-    ``causes`` are positions in ``problems``, the gravest first.
+    The member ``causes`` lists the root causes as indexes into ``problems``, the most serious first.
     """
     positions = {problem: position for position, problem in enumerate(report.problems)}
     said = {

@@ -136,7 +136,7 @@ def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> I
 
 
 def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:
-    """Return a line about the round, and one for each of the ``observations``, the gravest first."""
+    """Return a summary line for one check of the ledger, then a line for each observation, worst first."""
     heading = say(
         "{time} UTC: entries in the copy: {entries}; nodes that answered: {nodes}",
         f"{now():%Y-%m-%d %H:%M}",

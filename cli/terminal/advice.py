@@ -182,7 +182,7 @@ _BY_CODE: Mapping[str, Advice] = {
     "feed.values": Advice(terminal=Sentence("give each missing value with --set NAME=VALUE")),
     "feed.not_json": Advice(terminal=Sentence("if the source is a table, add --reading FILE")),
 }
-"""Other codes need no advice, because their message is enough."""
+"""The advice for each code of a problem. Other codes need none, because their message is enough."""
 
 _RESTORE_BACKUP = Sentence(
     "restore your newest backup: pledger staff restore FILE. If you have no backup, create a new key and "
@@ -295,7 +295,7 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     OSError: Advice(terminal=Sentence("check the path, the disk and the permissions")),
 }
-"""The first matching class wins. Other errors need no advice, or have it in their message."""
+"""Advice by class of error; the first match wins. Other errors need none, or have it in their message."""
 
 
 def advice_for_code(code: str) -> Advice:

@@ -85,12 +85,12 @@ def key_file_text(path: Path) -> str:
 
 
 def is_entry_file(beginning: bytes) -> bool:
-    """Return whether a file begins like a signed card or opening: a list of three, with bytes first."""
+    """Return whether a file begins like an entry signed by a root key: a list of three, with bytes first."""
     return re.match(rb"\x93[\xc4\xc5]", beginning) is not None
 
 
 def judge_of(path: str, data: bytes) -> Judge | None:
-    """Return the check for a roster version, or for a signed card or opening; None for all other files."""
+    """Return a function that verifies a roster file or an entry signed by a root key; else None."""
     if is_entry_file(data):
         return partial(_judge_entry, parse_entry_file(data, path))
     with suppress(Malformed):

@@ -70,7 +70,7 @@ _PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImportOptions(SigningOptions):
-    """The arguments and options of the command."""
+    """The arguments and options of ``pledger import``."""
 
     file: Path
     sheet: str
@@ -260,7 +260,7 @@ class _Dialog:
         self._apply({question.key: self._answer(question) for question in questions})
 
     def _ask_form(self) -> None:
-        """Ask what to record, for the columns unless they are known, and for the fields."""
+        """Ask for the kind of record, the meaning of the columns unless known, and the missing values."""
         is_new = not self.preview.reading.mapped
         if not self.preview.reading.kind:
             self._ask([Question("kind")])
@@ -339,7 +339,6 @@ class _Dialog:
 
 
 def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
-    """Sign the records, or say why nothing is signed, and end the command."""
     plan, open_problems = preview.plan, list(_open_problems(preview, file.name))
     problems = [*open_problems, *(plan.problems if plan else ())]
     parts = [

@@ -104,7 +104,8 @@ def join_as_recovery_holder(
 
 
 def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
-    """Return the ledger that an unfinished agency has asked to join, at the address of ``typed`` if given."""
+    """Resume an agency's unfinished application: fetch and return the ledger that it asked to join. A newly
+    ``typed`` invitation replaces the first one's address."""
     unfinished = setup.read_unfinished(options.directory)
     if unfinished is None or not unfinished.invitation:
         raise Usage("{directory} already contains an agency: choose another --dir", options.directory)

@@ -26,7 +26,7 @@ from pledger.i18n import say
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgencyOptions:
-    """The values of `cli.terminal.options.new_agency_options`."""
+    """The options with which ``init`` and ``join`` create an agency."""
 
     directory: Path
     agency: str | None

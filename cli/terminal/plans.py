@@ -117,7 +117,7 @@ def known_parts(plan: ListPlan) -> Iterator[Part]:
 
 
 def _existing_cells(existing: ExistingRecord | None) -> list[str]:
-    """Return signer, hour and hash of a record; empty cells for a record of the same list."""
+    """Return table cells for the signer, hour and hash of an existing record; empty cells for None."""
     if existing is None:
         return ["", "", ""]
     return [signer_text(existing), hour_text(existing.hour), existing.hash.hex()[:16]]

@@ -168,7 +168,7 @@ def members_table(roster: Roster) -> Table:
 
 
 def ballot_lines(ballot: Ballot) -> list[str]:
-    """Return the lines that say that a draft is in force, or which votes it still needs."""
+    """Return the lines that say that a drafted roster is in force, or which votes it still needs."""
     version = ballot.draft.version
     if ballot.is_carried:
         agencies = ", ".join(ballot.draft.agencies)
@@ -185,7 +185,7 @@ def ballot_lines(ballot: Ballot) -> list[str]:
 
 
 def show_ballot(ballot: Ballot) -> None:
-    """Print the `ballot_lines` as the answer of a command."""
+    """Print the state of the vote on a drafted roster as the command's result."""
     draft = ballot.draft
     value = {"version": draft.version, "agencies": list(draft.agencies), "is_in_force": ballot.is_carried}
     output.show(value | {"votes": len(ballot.votes), "votes_needed": ballot.needed}, *ballot_lines(ballot))

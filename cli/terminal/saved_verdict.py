@@ -23,7 +23,10 @@ from pledger.workspace.sync.public_log import read_log
 
 
 def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> None:
-    """Check one or two files of a family (by name) against the log at ``keys``, and print the verdict."""
+    """Check one or two files of records that a family saved against the log, and print the verdict.
+
+    ``contents`` maps file names to their bytes. ``keys`` is the path or URL of a copy of the ledger.
+    """
     files = {name: parse_saved(_without_wrapping(name, data)) for name, data in contents.items()}
     with open_source(keys) as source, output.progress() as progress:
         convicted = judge_saved(files, source, ledger_id, progress)

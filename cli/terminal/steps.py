@@ -13,7 +13,7 @@ Step: TypeAlias = tuple[str, str]
 
 
 def steps_value(steps: Iterable[Step]) -> list[dict[str, str]]:
-    """Return steps as a JSON value."""
+    """Return suggested next steps (description and command) as a JSON value."""
     return [{"what": what, "type": typed} for what, typed in steps]
 
 

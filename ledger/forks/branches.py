@@ -165,9 +165,9 @@ class Branches:
         return leaf_hash(leaf)
 
     def _common_size(self, one: Head, two: Head) -> int:
-        """Return how many first leaves two log states share.
+        """Return the length of the common prefix of two log states, in leaves.
 
-        This is a binary search, because a root binds all leaves below.
+        A binary search suffices, because equal Merkle roots mean equal leaves.
         """
         sizes = range(1, min(one.size, two.size) + 1)
         return bisect_left(sizes, True, key=lambda size: self._root(one, size) != self._root(two, size))

@@ -79,7 +79,8 @@ class History(Protocol):
 class Fork:
     """A fork that a piece of evidence proves.
 
-    ``index`` is the first leaf that differs, or the size of two notes of the same size, or 0 for openings.
+    ``index`` is the first leaf that differs. If the evidence is two checkpoints of equal size, it is that
+    size; if the evidence is two first leaves of an era, it is 0.
     """
 
     origin: Origin
@@ -216,7 +217,7 @@ def _without_cosignatures(raw: bytes, log_key: bytes) -> bytes:
 
 
 def _checkpoint(raw: bytes) -> Checkpoint:
-    """Return the checkpoint in a note of evidence; raise `Malformed` if there are extension lines.
+    """Parse a signed checkpoint from fork evidence; raise `Malformed` if it has extension lines.
 
     Extension lines could make the checkpoint larger than a piece of evidence may be.
     """

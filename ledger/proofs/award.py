@@ -15,10 +15,10 @@ from ledger.records.credential import SignedAward, is_award, parse_award
 
 
 def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
-    """Return the proof in a file, and the award around it, if any. Proof and signature are not checked yet.
+    """Return the proof in a file, and the award (a credential for digital wallets) that wraps it, if any.
 
-    Raises `Malformed` for a changed file, and `VerificationError` if the award's text is not that of its
-    record.
+    Proof and signature are not checked yet. Raises `Malformed` for a changed file, and `VerificationError` if
+    the award's text is not that of its record.
     """
     proof, signed = parse_award(data) if is_award(data) else (data, None)
     if signed is not None:

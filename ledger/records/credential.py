@@ -77,7 +77,7 @@ _PLAIN = re.compile(r"[^\s<>]{1,2000}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Award:
-    """The values that differ from one award to another. Times are like ``2026-12-21T00:00:00Z``."""
+    """The variable content of an award (an Open Badges credential). Times are ``2026-12-21T00:00:00Z``."""
 
     ids: tuple[str, str, str]
     """Random URNs of the credential, of its subject, and of the achievement."""

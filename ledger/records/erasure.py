@@ -62,11 +62,11 @@ class ErasureProof(ListForm, frozen=True, kw_only=True):
 
     pseudonym: bytes
     records: _Pairs
-    """Owner part and shown part of the family's keys and requests, in any order."""
+    """The records of the family's keys and requests, each as its two encoded parts, in any order."""
     confirmation: tuple[bytes, bytes] | None
     """The request by which a colleague confirmed a withdrawal as misfiled, and its signature."""
     grants: _Pairs
-    """Leaf and scope opening of the grants of all staff who signed a request."""
+    """The leaf and the encoded scope of each grant of the staff who signed a request."""
 
 
 class SlipEvent(ListForm, frozen=True, kw_only=True):
@@ -106,7 +106,7 @@ class Knowledge:
     agency: str
     record_schema: RecordSchema
     copies: Sequence[Copy]
-    """All records of the portfolio that the keeper holds, including the first slips."""
+    """All records of the portfolio that this workspace or node holds, including the first slips."""
     events: Collection[SlipEvent] = ()
     shown_again_ms: Mapping[bytes, int] = field(default_factory=dict)
     """Record hash to the time at which the node last showed a hidden record again. All earlier requests for
@@ -176,7 +176,8 @@ def _proven_misfiled(confirmation: Envelope, copies: Mapping[bytes, Copy]) -> se
 def _checked_portfolio(
     pseudonym: bytes, records: Sequence[Record], known: Knowledge, copies: Mapping[bytes, Copy]
 ) -> PortfolioRecords:
-    """Return the keys and requests in a proof; raise `LedgerError` unless signatures justify each record."""
+    """Return the family's keys and requests in a proof of erasure; raise `LedgerError` unless signatures
+    justify each record."""
     for record in records:
         _check_form(record, pseudonym, known.record_schema)
         if record.request is not None:
@@ -244,7 +245,8 @@ def _proven_erased(
 
 
 def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], known: Knowledge) -> bool:
-    """Return whether a request to erase is newer than a record, and than the last undo for that record.
+    """Return whether the erasure request ``act`` is no older than ``record``, nor than the last time that an
+    erasure of this record was cancelled.
 
     While a request is in force, the node accepts no new record of its kinds, except a withdrawal.
     """

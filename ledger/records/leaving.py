@@ -84,7 +84,8 @@ def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged
 def may_destroy(record: Record) -> bool:
     """Return whether a record may be destroyed before its retention period ends.
 
-    A leaving may not, even if it was misfiled: a school could otherwise uncover the results that it hides.
+    The record that a pupil has left may not, even if it was misfiled: it hides later results of clubs and
+    examination offices, which the school could otherwise uncover.
     """
     return record.kind != "transfer"
 

@@ -19,7 +19,7 @@ from ledger.records.erasure import ErasureProof, StaffRight
 def proven_rights(
     proof: ErasureProof, ledger_id: bytes, agency: str, grantors: Set[bytes]
 ) -> list[StaffRight]:
-    """Return the rights in a proof that one of the keys ``grantors`` has signed. Skip all other grants."""
+    """Return the staff rights in a proof of erasure, counting only grants that ``grantors`` signed."""
     return rights_among(proof.grants, ledger_id, agency, grantors)
 
 

@@ -171,13 +171,13 @@ class PortfolioRecords:
         return list(covered.values())
 
     def groups_to_erase(self, act: Record) -> list[tuple[str, str]]:
-        """Return the keys of `erasable` that a family's request to erase names."""
+        """Return the (kind, school year) pairs of `erasable` that a family's request to erase covers."""
         kinds, asked = act.fields.get("kinds", ()), act.fields.get("period", "")
         return [(kind, period) for kind, period in self.erasable if kind in kinds and asked in ("", period)]
 
     @cached_property
     def erasable(self) -> Mapping[tuple[str, str], Mapping[bytes, Record]]:
-        """For each kind and school year, the records that `to_erase` returns for them, by hash."""
+        """The records that a family may have erased, by (kind, school year) and then by hash."""
         groups = dict[tuple[str, str], dict[bytes, Record]]()
         for record in self.known.values():
             kind = self.record_schema.kinds.get(record.kind)
@@ -259,7 +259,7 @@ class PortfolioRecords:
         return {slip_of(key): key for key in reversed(self.all_keys()) if key.fields["made_by"] == "agency"}
 
     def was_opened(self, slip: str) -> bool:
-        """Return whether a family has ever chosen digits for the slip with this id."""
+        """Return whether a family has ever activated the slip with this id by choosing a secret number."""
         return any(key.fields["made_by"] == "family" and slip_of(key) == slip for key in self.all_keys())
 
     def is_stolen(self, key: Record) -> bool:
@@ -274,7 +274,7 @@ class PortfolioRecords:
                 yield record, envelope_of(record)
 
     def has_request(self, asked: Envelope, *, beside: Record) -> bool:
-        """Return whether another record than ``beside``, current or not, has this request."""
+        """Return whether any record except ``beside``, current or not, carries the request ``asked``."""
         others = (record for record in self.known.values() if record.hash != beside.hash)
         return any(record.request is not None and record.request.get("raw") == asked.raw for record in others)
 

@@ -93,7 +93,7 @@ def _with_ends(versions: Sequence[SeenSchema]) -> Iterator[tuple[RecordSchema, i
 
 
 def _cases(kinds: Sequence[Kind]) -> Iterator[dict[str, str | None]]:
-    """Yield fields for each way in which a record can be in or outside the variants of ``kinds``."""
+    """Yield each combination of the field values that select a variant of ``kinds``; None selects none."""
     words = dict[str, set[str | None]]()
     for kind in kinds:
         if kind.variant is not None:

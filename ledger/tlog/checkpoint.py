@@ -57,7 +57,7 @@ class Checkpoint:
 
 
 def format_checkpoint(checkpoint: Checkpoint) -> str:
-    """Return the text of the note for ``checkpoint``, still without signatures."""
+    """Return the text of ``checkpoint`` that a log signs, still without signatures."""
     root = encode_base64(checkpoint.root)
     lines = (checkpoint.origin, str(checkpoint.size), root, *checkpoint.extensions)
     text = "".join(line + "\n" for line in lines)

@@ -107,7 +107,7 @@ class SignatureLine:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """A parsed note. Do not trust ``text`` before `check_note` has checked the signatures."""
+    """A parsed signed note: a text and its signature lines. Do not trust ``text`` before `check_note`."""
 
     text: str
     lines: tuple[SignatureLine, ...]

@@ -36,7 +36,7 @@ class WitnessGroup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Policy:
-    """A parsed policy. ``quorum`` is the name of a witness or group, or ``none``."""
+    """A parsed list of trusted log keys and witnesses. ``quorum`` names a witness or group, or ``none``."""
 
     logs: Mapping[str, NoteVerifier]
     """Log keys by origin."""
@@ -93,8 +93,6 @@ def has_quorum(policy: Policy, note: Note) -> bool:
 
 
 class _PolicyParser:
-    """Collects the definitions of a policy, line by line."""
-
     def __init__(self) -> None:
         self.logs: dict[str, NoteVerifier] = {}
         self.witnesses: dict[str, NoteVerifier] = {}

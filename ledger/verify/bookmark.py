@@ -28,7 +28,7 @@ class Bookmark:
 
 
 def bookmark_of(state: ChainState) -> Bookmark:
-    """Return the bookmark of a state. Its size grows with the cards and grants, and not with the entries."""
+    """Return a snapshot of a log's state. It grows with the cards and grants, not with the entries."""
     records = sorted(_records_in_force(state.authority), key=lambda placed: placed[0])
     return Bookmark(
         origin=state.origin,
@@ -61,8 +61,8 @@ def is_era_ended(origin: Origin, rosters: Sequence[Roster]) -> bool:
 
 
 def _records_in_force(authority: Authority) -> Iterator[tuple[Place, bytes, Governance]]:
-    """Yield place, author and record, in the order in which kinds take effect within an entry. The author is
-    empty where no rule needs it."""
+    """Yield (position, author, record) for the roster adoptions, cards, grants and revocations, in this
+    order. The author is empty where no rule needs it."""
     yield from ((placed.place, b"", placed.adopt) for placed in authority.adopts)
     yield from ((placed.place, placed.author, placed.card) for placed in authority.cards)
     for grants in authority.grants.values():

@@ -21,13 +21,13 @@ from ledger.verify.report import PROBLEMS_MAX
 
 
 class DerivedFiles:
-    """Checks the derived files of a branch while its leaves are read.
+    """Checks a branch's hash tiles, outdated bundles and key file (vkey) while its leaves are read.
 
     Use the results only if the leaves match a signed checkpoint: otherwise the leaves may be what is wrong.
     """
 
     def __init__(self, source: Source, vkey: LogPath, partials: Iterable[Tile]) -> None:
-        """Check the files beside ``vkey``. ``partials`` are the branch's listed partial tiles and bundles."""
+        """Prepare to check the branch whose key file is ``vkey``, and its partial tiles and bundles."""
         self._source = source
         self._vkey = vkey
         self._builder = TileBuilder()
@@ -45,7 +45,7 @@ class DerivedFiles:
             self._check_tile(tile, data)
 
     def finish(self, log_key: NoteVerifier) -> None:
-        """Check the partial tiles and the vkey, after the last bundle."""
+        """Check the partial hash tiles and the log's key file, after all leaves have been read."""
         for tile, data in self._builder.partial_tiles():
             self._check_tile(tile, data)
         self._compare(self._vkey, f"{format_vkey(log_key)}\n".encode(), "vkey.content")
@@ -71,7 +71,7 @@ class DerivedFiles:
             self.violations.append(violation(rule, text, file=file))
 
     def _check_outdated(self, tile: Tile, is_right: Callable[[bytes, int], bool]) -> None:
-        """Warn of each narrower version of ``tile`` whose content and width fail ``is_right``."""
+        """Warn of each older, shorter version of ``tile`` that fails ``is_right(content, width)``."""
         widths = self._widths.get((tile.level, tile.index), ())
         for width in sorted(width for width in widths if width < tile.width):
             path = replace(self._vkey, file=replace(tile, width=width))

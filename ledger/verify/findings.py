@@ -76,7 +76,7 @@ class Findings:
 
 
 def findings_of(report: Report) -> Findings:
-    """Return the causes, the consequences and the result of each check."""
+    """Sort a report's problems into root causes and consequences, and give the result of each check."""
     damage = _Damage(report)
     causes, consequences, seen = list[LogProblem](), list[LogProblem](), set[tuple[str, str]]()
     for problem in sorted(report.problems, key=_gravity):
@@ -155,7 +155,8 @@ class _Damage:
 
 
 def _stage(problem: LogProblem) -> int:
-    """Return 0 for a bad or missing file, 1 for a check that lacks a file, 2 if it needs whole logs."""
+    """Rank a problem by how direct it is: 0 for a bad or missing file, 1 for a check that lacks a file, 2 for
+    a check that needs whole logs."""
     if problem.code in _NEED_WHOLE_LOGS:
         return 2
     is_missing_file = problem.code == "log.missing" and problem.file

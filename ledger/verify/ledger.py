@@ -1,4 +1,4 @@
-"""The offline verifier: takes a static tree and a ledger id, and returns a report.
+"""The offline verifier: takes a ledger's published files and a ledger id, and returns a report.
 
 This module combines what other modules judge (``ledger.governance.roster``, ``ledger.verify.log`` over
 ``ledger.log.state``, ``ledger.governance.quorum``). It has no rules of its own, and must not import keys or
@@ -76,9 +76,10 @@ def audit(
     """Verify all rosters and logs among a ledger's published files in ``source``.
 
     ``ledger_id`` is the hash of roster version 1. At the ``level`` ``certified``, each log must also be
-    certified to its end. The same input and options give the same report, with any ``check_signatures`` and
-    ``judge_ahead``. If ``scratch`` opens a real file, memory hardly grows with the logs. ``compared`` has
-    states by agency, at whose sizes the verifiers remember their roots.
+    certified to its end. ``check_signatures`` and ``judge_ahead`` can parallelise the work, and never change
+    the report. ``scratch`` opens temporary storage; with a real file, memory hardly grows with the logs.
+    ``compared`` has log states by agency: the verifiers remember their roots at these sizes, for a later
+    comparison.
     """
     rosters, violations = read_rosters(source, ledger_id)
     if violations and violations[0].rule.name == OTHER_LEDGER:

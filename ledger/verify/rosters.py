@@ -1,4 +1,4 @@
-"""Reads the roster versions of a static tree, and checks each version from the ledger id on.
+"""Reads the roster versions among a ledger's files, and checks each version from the ledger id on.
 
 Code that only needs the roster imports this module, and none of the modules that judge logs.
 """
@@ -69,7 +69,7 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
 
 
 def unchecked_signatures(source: Source, rosters: Sequence[Roster]) -> Iterator[str]:
-    """Yield a warning for each version whose note has a bad line, or a line by an unknown key."""
+    """Yield a warning for each roster version with a signature that is invalid or by an unknown key."""
     for before, roster in zip([*rosters[:1], *rosters], rosters, strict=False):
         keys = [
             (root_key_name(roster.ledger, agency), key)

@@ -29,12 +29,12 @@ from ledger.verify.report import LogProblem, Report, problems_of, with_problem
 
 
 def states_of(old: Audit) -> dict[str, list[Head]]:
-    """Return the last state of each proven branch by agency. The new tree is audited with these."""
+    """Return the last state of each verified branch by agency, to compare with a newer copy of the ledger."""
     return {agency.agency: [log.head for log in agency.logs if log.is_whole] for agency in old.agencies}
 
 
 def compare_with_earlier(old: Audit, new: Audit, outside: Iterable[NoteVerifier] = ()) -> Report:
-    """Return the report on ``new``, with a problem for each part of ``old`` that it does not continue.
+    """Return the report on the ledger copy ``new``, with a problem for each part of ``old`` that it lacks.
 
     ``new`` must have been audited with `states_of` ``old``, and the files of ``old`` must still be readable.
     A rewrite names the agencies, and the ``outside`` witnesses, that have cosigned both histories.

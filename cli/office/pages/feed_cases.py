@@ -79,7 +79,8 @@ class ShownFeedCase:
 
 
 def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
-    """Return the texts for a case; None if it is about a missing record that this computer lacks or hides."""
+    """Return the texts for an automatically imported row that needs a decision; None if the journal has
+    dropped a record that this computer lacks or hides."""
     pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
@@ -108,8 +109,8 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
 
 
 def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the number of open cases, and each failing or silent feed source with the time of its last
-    successful run."""
+    """Return the home page's warnings about automatic imports: the number of rows that need a decision, and
+    each failing or silent source with the time of its last successful run."""
     now_ms = int(office.now().timestamp() * 1000)
     lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]
     return {
@@ -124,7 +125,7 @@ def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
 
 @routes.get("journal")
 def show_cases(office: Office, _: PageRequest) -> Answer:
-    """Show the open cases by their reason, each with a box to tick."""
+    """Show the automatically imported rows that need a decision, grouped by reason, with checkboxes."""
     view, groups = office.view(), []
     cases = sorted(open_cases(view.store), key=lambda listed: listed.case.pseudonym)
     for reason, (heading, button) in _GROUPS.items():
@@ -147,7 +148,7 @@ def show_cases(office: Office, _: PageRequest) -> Answer:
 
 @routes.post("journal/decide")
 def decide(office: Office, request: PageRequest) -> Job:
-    """Change the ledger to match the electronic journal in the chosen cases, or dismiss these cases."""
+    """Change the ledger to match the chosen rows of the electronic journal, or dismiss these rows."""
     choice, _, which = request.text("do").partition(":")
     names = request.text("listed").split() if which.startswith("all") else request.texts("case")
     if not names:

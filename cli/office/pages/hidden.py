@@ -34,7 +34,7 @@ class ShownCase:
 
 
 def _shown(view: WorkspaceView, cases: Iterable[Case]) -> list[ShownCase]:
-    """Return a table row for each case, sorted by class and name, with the kept cases last."""
+    """Return table rows about pupils' hidden records, by class and name; records already kept come last."""
     pupils = {pupil.pseudonym: pupil for pupil in (*view.register.withdrawn, *view.register.pupils.values())}
     shown = [
         ShownCase(

@@ -41,7 +41,7 @@ PAGE = "inbox"
 
 @routes.get(PAGE)
 def show_inbox(office: Office, request: PageRequest) -> Job:
-    """Fetch the families' pending proposals from the node, and list them."""
+    """Fetch and list the pending proposals: achievements that families ask the school to record."""
     session = yield say("Contacting the server")
     inbox = fetch_inbox(session)
     muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
@@ -66,7 +66,7 @@ def _typed_day(text: str) -> str:
 
 
 def _proposal_in(office: Office, request: PageRequest) -> ReceivedProposal | Answer:
-    """Find the proposal that the path names, as the inbox has shown it. The node is not asked again."""
+    """Find the family's proposal that the URL names, among those already fetched from the node."""
     inbox = office.kept(request.text("inbox"), Inbox) or Inbox()
     by_place = {str(place): received for place, received in enumerate(inbox.proposals)}
     return by_place.get(request.text("place")) or page("too_old.html", status=409)
@@ -78,14 +78,14 @@ def _path_in(request: PageRequest) -> str:
 
 @routes.get(PAGE + "/{inbox}/{place}/photo", _proposal_in)
 def show_photo(office: Office, request: PageRequest, received: ReceivedProposal) -> Answer:
-    """Serve the photo of a proposal."""
+    """Serve the photo that a family sent with a proposed achievement."""
     return Picture(data=received.photo, content_type="image/jpeg")
 
 
 @routes.form(PAGE + "/{inbox}/{place}", _proposal_in)
 def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Show a proposal in the form for an achievement. Once the clerk has confirmed seeing the original, show
-    the record for signing."""
+    """Show an achievement that a family proposed in a form. Once the clerk has confirmed seeing the original
+    document, show the record for signing."""
     kind, typed, path = request.text("kind"), typed_in(request), _path_in(request)
     if kind not in _offered_kinds(office) or received.pupil is None:
         return _review_page(office, request, received, received.kind, received.typed)
@@ -187,7 +187,7 @@ def answer_recorded(office: Office, request: PageRequest, received: ReceivedProp
 
 @routes.post(PAGE + "/{inbox}/{place}/decline", _proposal_in)
 def decline_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Decline a proposal, and send the family the chosen reason."""
+    """Decline to record an achievement that a family proposed, and send the family the chosen reason."""
     reason = next((reason for reason in REASONS if reason == request.text("why")), None)
     if reason is None:
         raise Usage("choose a reason, so that the family knows what to do")
@@ -198,7 +198,7 @@ def decline_proposal(office: Office, request: PageRequest, received: ReceivedPro
 
 @routes.post(PAGE + "/{inbox}/{place}/mute", _proposal_in)
 def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Block further proposals from the slip with which this proposal was sent."""
+    """Block further proposals of achievements from the family's slip that sent this proposal."""
     session = yield say("Contacting the server")
     set_muted(session, received.sent.pseudonym, received.sent.slip, is_muted=True)
     return GoTo(
@@ -211,7 +211,7 @@ def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) 
 
 @routes.post("unmute/{inbox}")
 def unmute_slip(office: Office, request: PageRequest) -> Job:
-    """Accept proposals from a muted slip again."""
+    """Let a family's blocked slip propose achievements again."""
     inbox, slip = office.kept(request.text("inbox"), Inbox) or Inbox(), request.text("slip")
     pseudonym = next((pupil for pupil, muted in inbox.muted if muted == slip), None)
     if pseudonym is None:
@@ -231,7 +231,7 @@ def show_desk(office: Office, request: PageRequest) -> Job:
 
 @routes.post("settings/proposals")
 def change_desk(office: Office, request: PageRequest) -> Job:
-    """Receive the school's proposals on this computer, or switch them off."""
+    """Start receiving families' proposed achievements on this computer, or switch proposals off."""
     is_open = request.text("wanted") == "on"
     if is_open and not request.text("has_notice"):
         raise Usage("give families the new privacy notice first, then tick the box")

@@ -38,7 +38,7 @@ MARKS = "subject_result"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MarkCell:
-    """A pupil's cell in the column."""
+    """A pupil's cell in the form for a class's marks."""
 
     pupil: Pupil
     address: str
@@ -96,7 +96,8 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
 
 
 def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
-    """Return the column that a form names, with the typed marks; None without a subject or pupils."""
+    """Return a class's recorded and typed marks in the form's subject and term; None without a subject, a
+    valid term or pupils."""
     view, term, named = office.view(), request.text("term"), clean(request.text("subject"))
     book, end = chosen_book(office, request)
     marks, subject = book.of_class(school_class, end), view.lists.subject(named) or named
@@ -134,7 +135,7 @@ def _cell_of(request: PageRequest, pupil: Pupil, recorded: Record | None) -> Mar
 
 
 def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]) -> Page:
-    """Return the form with the column. ``faults`` are the errors of cells, by pseudonym."""
+    """Return the form for typing a class's marks. ``faults`` are the errors of cells, by pseudonym."""
     view = office.view()
     kind = view.record_schema.kinds[MARKS]
     return page(

@@ -66,7 +66,7 @@ def _draft_of(office: Office, session: Session | None = None) -> YearDraft:
 
 
 def _with_steps(register: Register, draft: YearDraft) -> list[tuple[Pupil, Step]]:
-    """Return the pupils whom the draft moves or lets leave, each with that step, sorted by class and name."""
+    """Return each pupil with the move or leaving planned for the new school year, by class and name."""
     pupils = in_order(pupil for pupil in register.pupils.values() if pupil.pseudonym in draft.steps)
     return [(pupil, draft.steps[pupil.pseudonym]) for pupil in pupils]
 
@@ -91,7 +91,7 @@ def _class_steps(register: Register, draft: YearDraft) -> list[ClassSteps]:
 
 @routes.get("year", task="new_year")
 def show_year(office: Office, request: PageRequest) -> Answer:
-    """Show the draft, and the steps that can be signed."""
+    """Show the draft plan for the new school year, and which of its changes can be signed now."""
     return _page(office, _draft_of(office))
 
 
@@ -143,9 +143,9 @@ def save_draft(office: Office, request: PageRequest) -> Job:
 
 
 def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> YearDraft:
-    """Return the draft, updated with the values in the form.
+    """Return the draft plan for the new school year, updated with the values in the form.
 
-    A pupil's step stays unchanged if the pupil is missing from the form, or has changed class since it was
+    A pupil's plan stays unchanged if the pupil is missing from the form, or has changed class since it was
     shown.
     """
     steps = dict(draft.steps)
@@ -177,7 +177,7 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
 
 
 def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
-    """Return the step in a row of the form.
+    """Return the move to another class, or the leaving, that a row of the new-year form specifies.
 
     If the row has both a next class and a reason for leaving, the field that the user changed wins. A
     kindergarten's form has one year of study for all rows.
@@ -221,7 +221,7 @@ def check_step(office: Office, request: PageRequest) -> Job:
 def _propose_steps(
     office: Office, session: Session, shown: SigningTexts, year: YearDraft, *, are_leaving: bool
 ) -> Page:
-    """Propose the records that are due, either for the leavers or for the pupils who stay."""
+    """Show for signing the new school year's records that are due, for leavers or for pupils who stay."""
     pairs = [
         (pupil, step)
         for pupil, step in _with_steps(session.register, year)
@@ -256,7 +256,7 @@ def _propose_steps(
 
 
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
-    """Return a note for each group of pupils whose step may be a mistake."""
+    """Return warnings about pupils whose plan for the new school year may be a mistake."""
     groups = {
         Sentence("These pupils will repeat the year: {names}"): [
             pupil for pupil in pupils if year.is_repeating(pupil)
@@ -320,10 +320,9 @@ def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:
 def _sign_and_save_draft(
     office: Office, sign: Callable[[Session], SubmitResult]
 ) -> Callable[[Session], SubmitResult]:
-    """Return a function that signs, and then stores the remaining steps of the draft."""
 
     def finish(session: Session) -> SubmitResult:
-        """Sign, and forget the signed steps, so that a later change of name or class cannot revive them."""
+        """Sign, and drop the signed changes from the draft, so that editing a pupil cannot revive them."""
         recording = sign(session)
         write_draft(session.store, _draft_of(office, session))
         return recording

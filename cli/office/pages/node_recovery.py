@@ -73,7 +73,7 @@ def show_slips(office: Office, request: PageRequest) -> Job:
 
 @routes.post("restore/confirm", kept_as("listed", SlipList))
 def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
-    """Confirm the list of slips that the user has seen."""
+    """Confirm to a node restored from a backup that its list of the school's valid slips is correct."""
     session = yield say("Confirming the list of slips")
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
         message = Message(say("Now a colleague has to confirm the same list."), "wait")

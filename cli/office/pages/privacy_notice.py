@@ -11,11 +11,11 @@ routes = Routes()
 
 
 def model_of(office: Office) -> ModelNotice:
-    """Return the school's model notice; raise `Undone` while the school's name is not known."""
+    """Return the school's model privacy notice; raise `Undone` while the school's name is not known."""
     return model_notice(office.view().record_schema, office.school)
 
 
 @routes.get("notice", needs_node=False)
 def show_notice(office: Office, request: PageRequest) -> Answer:
-    """Show the model notice, each language on a sheet of its own."""
+    """Show the model privacy notice, each language on a sheet of its own."""
     return page("notice.html", halves=model_of(office).text.split(SEPARATOR))

@@ -108,7 +108,8 @@ def _make_and_print(
 ) -> Answer:
     """Make access slips for the pupils' families, and redirect to the sheets for printing.
 
-    ``sort`` is a key of `SORTS`. Without ``sort``, families that have opened a slip get no further slip.
+    ``sort`` selects the holder and rights of an additional slip from `SORTS`. If it is empty, families that
+    have activated a slip are skipped.
     """
     holder, scope = SORTS[sort or "second"]
     answer, made = make_slips(session, pupils, holder=holder, scope=scope, with_further=bool(sort))

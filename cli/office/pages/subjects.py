@@ -47,7 +47,7 @@ def ask_about_subject(office: Office, request: PageRequest, action: str, field: 
 
 
 def _page(lists: SchoolLists, request: PageRequest, fault: str = "") -> Page:
-    """Return the page with both lists. After a ``fault`` it still has the typed texts."""
+    """Return the page of subjects and custom marks, with the typed texts and any error (``fault``)."""
     typed = {name: request.text(name) for name in ("subject", "marks")}
     return page(
         "subjects.html",

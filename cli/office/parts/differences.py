@@ -11,7 +11,7 @@ from pledger.workspace.sync.session import Session
 
 
 def correct_chosen(session: Session, request: PageRequest, shown: Sequence[Difference]) -> Message:
-    """Correct one of the ``shown`` differences, or all; return the message for the next page."""
+    """Correct one or all of the records ``shown`` as differing from a file; return a result message."""
     choice = request.text("difference")
     chosen = [difference for place, difference in enumerate(shown) if choice in ("all", f"only-{place}")]
     done = correct_differences(session, chosen)

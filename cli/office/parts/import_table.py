@@ -61,7 +61,7 @@ class SheetRow:
     """Table and row, such as ``1!12``."""
     name: str
     sort: str
-    """``title``, ``header``, ``pupil`` or ``out``."""
+    """The type of row: ``title``, ``header``, ``pupil``, or ``out`` if it is left out."""
     cells: Sequence[SheetCell]
     note: str = ""
     """The question about the row's pupil."""
