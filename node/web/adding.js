@@ -17,7 +17,7 @@ function slipFields(hint) {
   const listed = agencies().filter(({urls}) => urls.length);
   const options = [["", t("Choose")], ...listed.map(({urls, title}) => [urls[0] + "/", title])];
   const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
-  const agencyHint = t("Needed only if you typed the digits instead of pasting the address.");
+  const agencyHint = t("Choose the agency only if you typed the slip's digits instead of pasting its address.");
   return [
     field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
     slips.length > 0 && field("agency", t("Which agency is named on the slip?"), agencyHint, {}, options),
@@ -45,7 +45,7 @@ function firstSlip() {
   return [
     heading(t("What is printed on your slip?")),
     paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
-    formOf(slipFields(t("With or without spaces. You can also paste the whole address.")), t("Continue"), take),
+    formOf(slipFields(t("Type the digits with or without spaces, or paste the whole address.")), t("Continue"), take),
     optionalNote()
   ];
 }
@@ -86,11 +86,11 @@ function addSlip() {
         school: schoolOf(slips[0])
       })
     ),
-    slipFields(t("With or without spaces. You can also paste the whole address.")),
-    choices("radio", t("Which child is it for?"), [...whose, [OTHER, t("Another child")]], "child"),
+    slipFields(t("Type the digits with or without spaces, or paste the whole address.")),
+    choices("radio", t("Which child is the slip for?"), [...whose, [OTHER, t("Another child")]], "child"),
     choices(
       "radio",
-      t("Does the child still go there?"),
+      t("Does the child still go to that school or club?"),
       [
         ["yes", t("Yes")],
         ["no", t("No, it is a former school or club")]
@@ -115,7 +115,7 @@ function slipSettings(slip) {
     return showChild(slipsOf(slip.child).length ? slip.child : slips[0].child);
   };
   const rows = [
-    !slip.isFormer && row(t("The child no longer goes there"), leave),
+    !slip.isFormer && row(t("The child has left this school or club"), leave),
     row(t("Remove this slip from the page"), remove)
   ];
   return slip === slips[0] ? [] : rows;

@@ -41,7 +41,11 @@ function certificate(reading, extra = {}) {
       el("div", {class: "paper letterhead"}, issuer ? organisationTitle(issuer) : wordmark()),
       el("p", {class: "over"}, t("Record of achievement")),
       coverHeading(first.name),
-      soft(issuer ? issuedText(issuer) : t("Chosen by the family."), " ", t("Other records may exist.")),
+      soft(
+        issuer ? issuedText(issuer) : t("The family chose which records to show."),
+        " ",
+        t("Other records may exist.")
+      ),
       el("p", {class: "paper soft"}, t("Printed on {day}.", {day: dayText(first.today)})),
       extra.code
     ],
@@ -107,15 +111,15 @@ function countsOfMarks(years) {
     note(
       "wait after",
       el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.held), ". "),
-      t("The total is the number that the school holds for this year."),
+      t("The total is the number of marks that the school has on record for this year."),
       year.has_gaps > 0 && " " + t("The school may have given more marks.")
     );
   if (incomplete.length) return incomplete.map(warning);
   const count = years.reduce((sum, {year}) => sum + year.held, 0);
   const rest =
     years.length === 1
-      ? t("The school holds no others for this year.")
-      : t("The school holds no others for these years.");
+      ? t("The school has no other marks on record for this year.")
+      : t("The school has no other marks on record for these years.");
   return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count}), ". "), rest);
 }
 
@@ -170,7 +174,7 @@ function legend(years) {
   const description = ({marks}) => {
     const authors = unique(marks.map(({by}) => organisationTitle(by))).join(", ");
     const scales = unique(marks.map(({fields}) => capital(titleOf("scale", fields.scale))));
-    const terms = t("Covered: {terms}.", {terms: columnsOf(marks).map(columnTitle).join(", ")});
+    const terms = t("Periods covered: {terms}.", {terms: columnsOf(marks).map(columnTitle).join(", ")});
     return [authors, ...scales, terms].join(". ");
   };
   const lines = grouped(years, description).map(([text, some]) =>

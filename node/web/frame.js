@@ -73,7 +73,7 @@ const PROBLEMS = {
   ended: n("The school has cancelled this slip. If it is yours, ask the school for a new one."),
   stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
   "node.left": n("This is no longer possible: the school's agency has permanently left the ledger."),
-  "node.undecided": n("Try again in a few days."),
+  "node.undecided": n("The school's computer is not ready yet. Try again in a few days."),
   "node.unreadable": n("You cannot do that with this slip."),
   "limit.requests": n(
     "Nothing was changed: this slip has too many active shares and erasure requests. Undo one of them first. You can still report mistakes and restrict the records."

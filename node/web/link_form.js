@@ -85,10 +85,14 @@ function linkForm(draft) {
   const host = {agency: first.seen.about.registered_by, host: hostOf(first.node.url)};
   const content = [
     slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
-    field("label", t("Who is it for?"), t("Only you see this."), {type: "text", maxlength: 60, value: draft.label}),
+    field("label", t("Who is the link for?"), t("Only you see this label."), {
+      type: "text",
+      maxlength: 60,
+      value: draft.label
+    }),
     field(
       "until",
-      t("It works until"),
+      t("The link works until"),
       "",
       {},
       days.map((day) => [day, dayText(day)])
@@ -122,7 +126,8 @@ function linkForm(draft) {
 
 function choicesOf(slip, first, draft) {
   const warning = t(
-    "Moved for safety? Leave this school out: its agency would see the internet (IP) address of everyone who opens the link."
+    "If you moved away for your safety, leave this school out of the link: its agency would " +
+    "see the internet (IP) address of everyone who opens the link."
   );
   const former = slip.isFormer && row([t("A former school"), el("p", {class: "soft is-wait"}, warning)]);
   const isOpen = openSlipsOf(slip.child).includes(slip);
@@ -136,7 +141,7 @@ function choicesOf(slip, first, draft) {
       field(
         "name-" + slip.number,
         t("The child's name"),
-        t("As on the slip. It is not sent to the school's computer."),
+        t("Type the name as it is on the slip. It is not sent to the school's computer."),
         attributes
       )
   ];
@@ -186,7 +191,8 @@ async function planOf(draft, first) {
       throw new Wrong(t("You chose too many records from {school}. Choose fewer years.", {school: schoolOf(slip)}));
     if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
   }
-  if (parts.length > PARTS_MAX + 1) throw new Wrong(t("This does not fit into one link. Choose fewer organisations."));
+  if (parts.length > PARTS_MAX + 1)
+    throw new Wrong(t("The chosen records do not fit into one link. Choose fewer organisations."));
   return {label: draft.label.trim(), until: draft.until, parts};
 }
 

@@ -106,7 +106,7 @@ async function visitLinks() {
 
 function linkTitle({label, by_school, is_part}) {
   if (by_school) return t("Certificate from the school");
-  return is_part ? t("Part of a link that was made with another slip") : label || t("Link");
+  return is_part ? t("Records included in a link that was made with another slip") : label || t("Link");
 }
 
 function linkFacts({slip, until, openings, is_part}) {

@@ -48,7 +48,7 @@ function restores(answer, whose = () => null) {
     return note(
       "wait",
       whose(),
-      paragraphs(t("The school's computer was restored on {day}.", {day: dayText(on)}), advice)
+      paragraphs(t("The school's computer was restored from a backup on {day}.", {day: dayText(on)}), advice)
     );
   });
 }

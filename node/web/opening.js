@@ -106,7 +106,11 @@ function slipStatus(slip) {
     case "opened":
       return [t("Which 16 digits did you write on the slip?"), typeDigits(slip)];
     case "restored":
-      return [t("The slip is not ready yet"), restores(slip.state), paragraphs(t("Try again in a few days."))];
+      return [
+        t("The slip is not ready yet"),
+        restores(slip.state),
+        paragraphs(t("The school's computer is not ready yet. Try again in a few days."))
+      ];
     case "waits":
       return said(
         t("The slip is not ready yet"),
@@ -138,8 +142,10 @@ function slipStatus(slip) {
     case "other_opened":
       return said(
         t("Another slip for this child was opened on {day}", {day}),
-        t("If it was not your family, tell the school today. The school will cancel that slip and give you a new one."),
-        t("If it was your family and you want a second slip, ask the school. Two members of staff have to approve it.")
+        t("If nobody in your family opened that slip, tell the school today. The school will " +
+          "cancel it and give you a new one."),
+        t("If your family opened that slip and you want a second one, ask the school. Two " +
+          "members of staff have to approve it.")
       );
     case "unknown":
       return said(
@@ -149,7 +155,7 @@ function slipStatus(slip) {
         })
       );
     default:
-      return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new one."));
+      return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new slip."));
   }
 }
 
@@ -170,7 +176,7 @@ function unopened(slip) {
     paragraphs(
       t("Nobody has opened this slip yet."),
       t("You will see marks, awards, and who looked at them. Have a pen ready."),
-      t("Not your child? Do not open it: give the slip back to the school.")
+      t("If this is not your child's slip, do not open it: give it back to the school.")
     ),
     restores(slip.state),
     knownDigits() ? withKnown : buttons(button(t("Open it"), takeNew)),
@@ -202,7 +208,7 @@ function typedDigits({elements}) {
 function typeDigits(slip) {
   const {on, hour} = slip.state;
   const clock = (at) => new Date(at * 3600000).toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
-  const input = digitsField(t("Your 16 digits"), t("With or without spaces."));
+  const input = digitsField(t("Your 16 digits"), t("Type the digits with or without spaces."));
   const offer = knownDigits() &&
     !digitsFor(slip) && [
       paragraphs(
@@ -280,7 +286,7 @@ function typeOnce(slip) {
   };
   return question(
     t("Read the digits from your slip and type them"),
-    digitsField(t("The 16 digits that you wrote down"), t("This checks that you wrote them down correctly.")),
+    digitsField(t("The 16 digits that you wrote down"), t("This checks that you wrote the digits down correctly.")),
     t("Open the slip"),
     typed,
     t("Show me the digits again"),

@@ -166,7 +166,7 @@ function photoCard(draft) {
   return el(
     "div",
     {class: "card pad stack with-photo field"},
-    el("b", {}, t("Can you read it?")),
+    el("b", {}, t("Can you read the text in the photo?")),
     el("img", {src: draft.photo.address, alt: t("Photo of the diploma")}),
     advice,
     el("p", {class: "row"}, choices)

@@ -38,11 +38,11 @@ const PROPOSAL_REASONS = {
   unreadable: n("The photo cannot be read. Please take a new one."),
   mismatch: n("The details or the name do not match the diploma."),
   duplicate: n("This achievement is already recorded."),
-  too_early: n("It dates from before the child was enrolled at this school."),
+  too_early: n("The achievement dates from before the child was enrolled at this school."),
   not_kept: n("The school does not record achievements of this kind."),
   muted: n("The school no longer accepts proposals from this slip."),
   desk: n("The member of staff to whom it was sent no longer handles proposals."),
-  restored: n("The proposal was lost when the school's computer was restored."),
+  restored: n("The proposal was lost when the school's computer was restored from a backup."),
   expired: n("Nobody at the school answered within 90 days."),
   no_recording: n("Your family told the school not to record achievements."),
   erasure: n("Your family asked to have records erased."),
@@ -81,7 +81,7 @@ function toForm(slip, replaces) {
 function addButton(open) {
   const takers = presentSlips(open).filter(hasDesk);
   const slipRow = (slip) => row(schoolOf(slip), toForm(slip));
-  const choose = () => [heading(t("Who should record it?")), section("", takers.map(slipRow))];
+  const choose = () => [heading(t("Who should record the achievement?")), section("", takers.map(slipRow))];
   const pressed = takers.length > 1 ? to(choose) : toForm(takers[0]);
   return takers.length > 0 && button([icon("plus"), t("Add an achievement")], pressed, "second");
 }
@@ -232,7 +232,10 @@ async function takeBack(slip, proposal) {
   const {state} = await destroyProposal(slip, proposal);
   done(() =>
     state === "recorded"
-      ? [t("The school has already recorded it"), t("The record is in the portfolio. You can ask to have it erased.")]
+      ? [
+          t("The school has already recorded the achievement"),
+          t("The record is in the portfolio. You can ask to have it erased.")
+        ]
       : [t("The proposal is deleted")]
   );
 }

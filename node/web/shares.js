@@ -21,7 +21,7 @@ function share(slip) {
   if (!isShowingForbidden(slip)) return shareStep(slip, []);
   return [
     heading(t("You have forbidden showing the records")),
-    paragraphs(t("To share records, undo that restriction first.")),
+    paragraphs(t("To share records, first undo your restriction on showing them.")),
     back()
   ];
 }
@@ -61,7 +61,10 @@ function earlierShare(slip, {record, ended, keeping}) {
       fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNNAMED)
     ],
     [t("Until"), dayText(ended || fields.valid_until)],
-    [t("Has not yet confirmed destroying notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
+    [
+      t("Staff who have not yet confirmed destroying their notes on the records"),
+      keeping.map(([role]) => titleOf("role", role)).join("; ")
+    ]
   ]);
 }
 
@@ -78,8 +81,9 @@ function confirmShare(slip, [[recipient], [purpose], kinds, [days]], number) {
     [t("Kinds of record"), kindsText(kinds)],
     [t("Until"), dayText(until)]
   ];
-  const text = t("You see who looks and when, and can end it on the first page whenever you like.");
-  return sure(slip, t("Share this?"), terms, text, t("Share"), async () => {
+  const text = t("You will see who looks at the records and when. You can stop sharing on the first page at " +
+    "any time.");
+  return sure(slip, t("Share these records?"), terms, text, t("Share"), async () => {
     const details = {
       recipient,
       purpose,
@@ -99,11 +103,14 @@ function numberToTell(slip, number, recipient) {
   const pairs = number.match(/../g);
   const halves = [el("span", {}, pairs.slice(0, 4).join("-") + "-"), " ", el("span", {}, pairs.slice(4).join("-"))];
   return [
-    heading(t("Give them this number")),
+    heading(t("Give the recipient this number")),
     el("p", {class: "tell"}, el("strong", {}, t("For {recipient}", {recipient: agencyTitle(recipient)})), halves),
     paragraphs(
-      t("They do not need the 16 digits from your slip. If they ask for those, hang up."),
-      t("Also tell them that the records are kept by “{agency}”.", {agency: slip.seen.about.registered_by}),
+      t("The recipient does not need the 16 digits from your slip. If anyone asks for those, " +
+        "hang up."),
+      t("Also tell the recipient that the records are kept by “{agency}”.", {
+        agency: slip.seen.about.registered_by
+      }),
       t("Write the number down now: it will not be shown again. Without it the recipient cannot see the records.")
     ),
     back()
@@ -155,7 +162,8 @@ function whoLooked(slip) {
     section(t("Slips of the family"), keys.map(keyRow)),
     soft(t("Anybody who has one of these slips and its digits sees this page too.")),
     section(t("When this slip was used"), visits.map((hour) => row(hourly(hour))).reverse()),
-    paragraphs(t("If it was not you, somebody has seen your digits. Get new digits.")),
+    paragraphs(t("If you did not use the slip at these times, somebody has seen your 16 digits. Get new " +
+      "digits.")),
     buttons(button(t("New digits"), to(newDigits, slip)))
   ];
 }

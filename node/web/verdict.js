@@ -13,8 +13,8 @@
 const FAILURES = {
   silent: n("{agency} did not answer, so its records are missing."),
   ended: n("The records at {agency} are no longer shown."),
-  refused: n("One part of the link was rejected: {agency} does not confirm it."),
-  unknown: n("One part of the link was rejected: it names an agency that cannot be checked from here.")
+  refused: n("Some records in this link are not shown: {agency} does not confirm them."),
+  unknown: n("Some records in this link are not shown: their agency cannot be checked from here.")
 };
 
 function marksOfYear(part, year) {
@@ -109,7 +109,7 @@ function verdict(reading) {
     el("strong", {}, found.length ? found[0][0] : t("These records are genuine")),
     missing,
     paragraphs(
-      oneChild || (!found.length && t("They were recorded under the name shown above.")),
+      oneChild || (!found.length && t("The records were made under the name shown above.")),
       reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})
     ),
     reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again)

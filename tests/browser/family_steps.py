@@ -56,8 +56,8 @@ def checked(browser: Browser, address: str) -> str:
 def undo_all(browser: Browser) -> None:
     """Undo all requests of the family, from the first page."""
     while "Undo" in browser.buttons:
-        browser.press("Undo", "Undo this?")
-        browser.press("Undo", "It is undone")
+        browser.press("Undo", "Undo this request?")
+        browser.press("Undo", "The request is undone")
         browser.press("Back", HOME)
 
 
@@ -102,7 +102,7 @@ def ask_to_erase(browser: Browser) -> None:
     browser.choose("GTO fitness badge")
     browser.press("Continue", "For which school year?")
     browser.choose("2025/2026")
-    browser.press("Continue", "Erase this?")
+    browser.press("Continue", "Erase these records?")
 
 
 def with_slip(agency: Agency, seed: bytes, **fields: str) -> None:

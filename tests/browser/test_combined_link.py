@@ -208,7 +208,7 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
     assert "Star Reader" in phone.text
     saved = phone.run("return location.href")
     phone.press("Share or print", "What do you want to show?")
-    assert "Moved for safety? Leave this school out:" in phone.text
+    assert "for your safety, leave this school out of the link:" in phone.text
     phone.press("Show nothing", NAME)
     assert verdict(phone, make_link(phone, "with")) == ("green", GREEN) and FORMER in phone.text
     told, size = " ".join(heard), len(heard)
@@ -268,7 +268,7 @@ def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
         stranger.part(school, name=NAME, salt_end=b"Anna "),
     ):
         assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
-        assert "was rejected" in phone.text and "2nd place" not in phone.text
+        assert "in this link are not shown" in phone.text and "2nd place" not in phone.text
     nested = school.check_address(club.part(school, parts=[music.part(school)]))
     assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
     for forged in (school.check_address(name="Another Child"), school.check_address(twice, twice)):
@@ -282,7 +282,7 @@ def test_no_reader_lists_the_part_of_a_namesakes_link(phone: Browser, county: Co
     part = club.part(namesake)
     assert verdict(phone, namesake.check_address(part)) == ("green", GREEN)
     assert verdict(phone, county.slip("council").check_address(part)) == ("amber", "Only partly checked")
-    assert "was rejected" in phone.text and "2nd place" not in phone.text
+    assert "in this link are not shown" in phone.text and "2nd place" not in phone.text
 
 
 def test_no_family_wins_a_prize_twice_by_two_parts(phone: Browser, county: County) -> None:
@@ -329,7 +329,7 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
         lies.clear()
         lies |= lie
         assert verdict(phone, address) == ("amber", "Only partly checked"), lie
-        assert "was rejected" in phone.text and "Silver" in phone.text
+        assert "in this link are not shown" in phone.text and "Silver" in phone.text
 
 
 def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
@@ -366,8 +366,8 @@ def test_a_file_is_compared_with_the_scan_on_both_pages(
 ) -> None:
     def compare() -> None:
         for content, said in (
-            (SCAN + b"!", "This is not the file that was recorded."),
-            (SCAN, "This is the file that was recorded."),
+            (SCAN + b"!", "Your file differs from the one that was attached to the record."),
+            (SCAN, "Your file is identical to the one that was attached to the record."),
         ):
             path = tmp_path / f"{len(content)}.pdf"
             path.write_bytes(content)

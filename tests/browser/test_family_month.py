@@ -123,13 +123,13 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     browser.wait(lambda: browser.one("[name=choice]")).click()
     mother.press("Continue", "For which school year?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
-    mother.press("Continue", "Erase this?")
+    mother.press("Continue", "Erase these records?")
     mother.press("Erase", "The records are hidden")
     mother.press("Back", "Records of your child")
     assert say("hidden; will be destroyed when the other parent agrees") in browser.text
     father.open()
     mother.press("Agree", "Have these records erased?")
-    mother.press("Agree", "You have agreed")
+    mother.press("Agree", "You have agreed to the erasure")
     mother.press("Back", "Records of your child")
     on = browser.run("return dayText(daysAfter(arguments[0], 7))", now().date().isoformat())
     assert say("hidden; will be destroyed on {day}", day=on) in browser.text

@@ -65,7 +65,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     browser.press("Back", HOME)
     assert marks(browser) == {"disputed"}
     begin(browser, "Say no", "What do you want to forbid?")
-    choose_first(browser, "Continue", "Forbid this?")
+    choose_first(browser, "Continue", "Apply this restriction?")
     browser.press("Forbid it", "The restriction now applies")
     browser.press("Back", HOME)
     undo_all(browser)
@@ -91,7 +91,7 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
     old = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
     choose_first(browser, "Continue", "For which school year?")
-    choose_first(browser, "Continue", "Erase this?")
+    choose_first(browser, "Continue", "Erase these records?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)
     undo_all(browser)
@@ -119,7 +119,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     digits = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
     choose_first(browser, "Continue", "For which school year?")
-    choose_first(browser, "Continue", "Erase this?")
+    choose_first(browser, "Continue", "Erase these records?")
     browser.press("Erase", "The records are hidden")
     restore = back_up(agency, tmp_path / "night")
     node.stop()
@@ -128,10 +128,13 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     at_rest([node])
     browser.open(address)
     type_digits(browser, digits)
-    assert "was restored on" in browser.text and "You can still restrict the records" in browser.text
+    assert (
+        "was restored from a backup on" in browser.text
+        and "You can still restrict the records" in browser.text
+    )
     assert "Undo" in browser.buttons and "math" not in browser.text
     begin(browser, "Say no", "What do you want to forbid?")
-    choose_first(browser, "Continue", "Forbid this?")
+    choose_first(browser, "Continue", "Apply this restriction?")
     browser.press("Forbid it", "The restriction now applies")
     with at_work(clerk_of(agency, tmp_path / "clerk")) as session:
         session.ask(partial(say_resent, session.ask(ask_losses)))
@@ -141,7 +144,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
         "Please make them again" in browser.text
         and "will not be destroyed unless you ask again" in browser.text
     )
-    browser.press("Ask again", "Erase this?")
+    browser.press("Ask again", "Erase these records?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)
     assert "Ask again" not in browser.buttons and "destroyed on" in browser.text
@@ -155,11 +158,11 @@ def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str)
         ("district", "For what purpose?"),
         ("admission", "Which records?"),
         ("Final mark or exam result", "For how long?"),
-        ("90 days", "Share this?"),
+        ("90 days", "Share these records?"),
     ):
         browser.choose(choice)
         browser.press("Continue", heading)
-    browser.press("Share", "Give them this number")
+    browser.press("Share", "Give the recipient this number")
     number = browser.one(".tell").text.partition("\n")[2]
     url = address.partition(FAMILY_PATH)[0]
     with HttpClient(url) as client:

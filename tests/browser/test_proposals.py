@@ -226,7 +226,7 @@ def test_a_diploma_goes_from_the_phone_to_the_certificate(
         assert checked(phone, phone.one(".address").text) == NAME
     (family.folder / "copy.jpg").write_bytes(photo)
     phone.one("[type=file]").send_keys(str(family.folder / "copy.jpg"))
-    phone.wait_text(say("This is the file that was recorded."))
+    phone.wait_text(say("Your file is identical to the one that was attached to the record."))
     assert phone.texts(".verdict.good") and phone.overflow() == 0
     paper = printed(phone)
     assert len(paper.sheets) == 1 and all(map(paper.contains, (NAME, TITLE, RESULT)))
@@ -282,7 +282,7 @@ def test_nothing_of_an_erased_diploma_is_left_anywhere(
     phone.choose("Olympiad or contest")
     phone.press("Continue", "For which school year?")
     phone.choose("2025/2026")
-    phone.press("Continue", "Erase this?")
+    phone.press("Continue", "Erase these records?")
     phone.press("Erase", "The records are hidden")
     phone.press("Back", NAME)
     assert family.states == []

@@ -46,7 +46,7 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         office.press("Tick all")
         assert "Wilson James · 10B" in office.text.partition("To be signed")[0], "asked above the button"
         assert "89 pupils are enrolled. Not everything" in office.press("sign")
-        assert "Left out: Wilson James 10B." in office.text
+        assert "These children were left out: Wilson James 10B." in office.text
         read(office, "students-on-roll.xlsx", ROLL)
         office.press("answer", NOTICE, shown_on="2026-09-01")
         office.fill(

@@ -27,7 +27,7 @@ def save_name(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     name does not identify the pupil."""
     if not pupil.is_here:
         return NOT_OFFERED
-    title, sender = say("Give the name to a club"), sender_code(office.view().own_key)
+    title, sender = say("Give the child's name to a club"), sender_code(office.view().own_key)
     form = partial(pupil_page, "club.html", pupil, title=title, sender=sender, typed=request.text("club"))
     if not request.text("club"):
         return form()

@@ -160,8 +160,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
     Add a note if a colleague still has to confirm the request."""
     text = say(
-        "The request is not in force yet. A colleague must confirm it by {until}, by entering the number "
-        "{number} on their home page.",
+        "The family's request is not in force yet. A colleague must confirm it by {until}, by entering the "
+        "number {number} on their home page.",
         day(made.until) if made.until else "",
         made.number,
     )

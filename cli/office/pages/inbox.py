@@ -234,7 +234,7 @@ def change_desk(office: Office, request: PageRequest) -> Job:
     """Receive the school's proposals on this computer, or switch them off."""
     is_open = request.text("wanted") == "on"
     if is_open and not request.text("has_notice"):
-        raise Usage("give families the new privacy notice first, then tick the box")
+        raise Usage("give families the new privacy notice first, then tick the box to confirm that you have")
     session = yield say("Contacting the server")
     set_desk(session, is_open=is_open)
     return GoTo("settings/proposals", Message(say("Saved.")))

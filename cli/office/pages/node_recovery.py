@@ -76,7 +76,7 @@ def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
     """Confirm the list of slips that the user has seen."""
     session = yield say("Confirming the list of slips")
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
-        message = Message(say("Now a colleague has to confirm the same list."), "wait")
+        message = Message(say("Now a colleague has to confirm the same list of slips."), "wait")
     else:
         message = Message(say("The families' slips, links and permissions to view records work again."))
     fetch_losses(session)

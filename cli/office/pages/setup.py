@@ -149,7 +149,9 @@ def show_lost_passphrase(office: Office, request: PageRequest, error: ErrorMessa
 def archive_workspace(office: Office, request: PageRequest) -> Answer:
     """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
     if " ".join(request.text("words").casefold().split()) != translated(ASIDE):
-        wrong = ErrorMessage(text=say("Nothing was done, because the words you typed do not match."))
+        wrong = ErrorMessage(
+            text=say("Nothing was done, because you did not type the confirmation words exactly as shown.")
+        )
         return show_lost_passphrase(office, request, wrong)
     workspace = open_workspace(office.home)
     office.call_at_end(lambda: put_aside(workspace))

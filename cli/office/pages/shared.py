@@ -42,7 +42,10 @@ def confirm_destroyed(office: Office, request: PageRequest) -> Job:
     session = yield say("Contacting the server")
     chosen = [asked for asked in QUERIES.read(session.store) if asked.share == request.text("share")]
     report_destroyed(session, chosen)
-    return GoTo("shared", Message(say("The family can now see that you have destroyed your notes.")))
+    return GoTo(
+        "shared",
+        Message(say("The family can now see that you have destroyed your notes on their child's records.")),
+    )
 
 
 def _number_form(office: Office, request: PageRequest, error: LedgerError | None = None) -> Page:

@@ -38,7 +38,7 @@ class DisputedRecord:
     @property
     def text(self) -> str:
         """The family's objection, and the school's answer."""
-        text = say("The family says that this is wrong.")
+        text = say("The family says that this record is wrong.")
         if self.right:
             text = say(
                 "The family says that the mark should be {right}, not {value}.", self.right, self.value

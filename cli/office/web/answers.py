@@ -75,8 +75,8 @@ class PageRequest:
         typed = "".join(self.text(name).split()).lower()
         if not _DIGITS.fullmatch(typed):
             raise Usage(
-                "The number must have 64 characters (0 to 9, and a to f), but you typed {digits}. Compare "
-                "it with the original.",
+                "The number of the ledger must have 64 characters (0 to 9, and a to f), but you typed "
+                "{digits}. Compare it with the original.",
                 sum(character in "0123456789abcdef" for character in typed),
             )
         return bytes.fromhex(typed)

@@ -110,7 +110,7 @@ def test_a_club_is_given_one_pupil_and_learns_of_no_classmate(clerk: Clerk) -> N
         code = ask_for_rights(session.workspace, lambda: session.signer, session.now().date())
     with unlocked_office(clerk.home) as office:
         open_pupil(office, TIHON)
-        office.follow("Give the name to a club")
+        office.follow("Give the child's name to a club")
         office.press("Save the file", club="1234")
         assert 'role="alert"' in office.html and not office.saved
         office.press("Save the file", club=code)

@@ -36,11 +36,11 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
     """The sheets were handed out, but nobody had confirmed the printing."""
     with unlocked_office(clerk.home) as office:
         office.get("classes")
-        office.press("7а: make and print 2")
+        office.press("7а: make and print slips (2)")
         for slip in printed_slips(office.html, clerk.agency.url):
             slip.open()
         office.get("classes")
-        assert "have already used a slip" in office.press("7а: make and print 2")
+        assert "have already used a slip" in office.press("7а: make and print slips (2)")
         assert "7а: make and print" not in office.get("classes")
         assert len(OPENED.read(clerk.store)) == 2
 
@@ -192,7 +192,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         assert "Not in force yet" in office.press("Sign")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
-        assert "The slip has been cancelled." in office.press("It was lost")
+        assert "The slip has been cancelled." in office.press("The slip was lost")
     with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=slip)

@@ -203,7 +203,7 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
     fill_in(office, {"kind": "contest_award", "title": "ВсОШ", "date": "2026-10-14", "column:1!F": "result"})
     answer(office, {"Which of these is your school?": "Школа 7"})
     assert "Sign 1 record" not in office.buttons
-    office.press("Record all others as they are written")
+    office.press("Record all other words as they are written")
     office.press("Sign 1 record")
     awards = [record for record in computer.records() if record.kind == "contest_award"]
     assert [record.fields["result"] for record in awards] == ["призёр"]

@@ -24,7 +24,7 @@ def missing(office: OfficeClient) -> int:
 def test_slips_are_printed_once_and_forgotten(computer: Computer, office: OfficeClient) -> None:
     """After the confirmation no page and no file has the secrets."""
     assert missing(office) == 3
-    office.press("7а: make and print 3")
+    office.press("7а: make and print slips (3)")
     page = office.url
     seeds = [re.sub(r"\D", "", digits) for digits in re.findall(r'class="groups">([\d <br>]+)<', office.html)]
     assert (len(seeds), office.html.count("<img")) == (3, 3)
@@ -38,7 +38,7 @@ def test_slips_are_printed_once_and_forgotten(computer: Computer, office: Office
 @pytest.mark.slow
 def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     office.get("classes")
-    office.press("7а: make and print 3")
+    office.press("7а: make and print slips (3)")
     office.lock()
     office.press("Yes")
     office.press("Open", passphrase=PASSPHRASE)
@@ -48,12 +48,12 @@ def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
 
 def test_slips_that_were_not_printed_are_made_anew(computer: Computer, office: OfficeClient) -> None:
     office.get("classes")
-    office.press("7а: make and print 3")
+    office.press("7а: make and print slips (3)")
     office.get("classes")
     office.press("Lock")
     office.press("Open", passphrase=PASSPHRASE)
     assert missing(office) == 3
-    office.press("7а: make and print 3")
+    office.press("7а: make and print slips (3)")
     office.press("Yes")
     made = [record for record in computer.records() if record.kind == "family_key"]
     assert len({record.fields["key"] for record in made}) == 6
@@ -64,7 +64,7 @@ def test_slips_that_were_not_printed_are_made_anew(computer: Computer, office: O
 def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, office: OfficeClient) -> None:
     """An unopened slip ends on 31 August."""
     office.get("classes")
-    office.press("7а: make and print 3")
+    office.press("7а: make and print slips (3)")
     office.press("Yes")
     store, today = computer.store, now().date()
     first, *others = (pupil for pupil in computer.register().pupils.values() if pupil.class_name == "7а")
@@ -77,5 +77,5 @@ def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, of
 def test_slips_with_a_loopback_address_come_with_a_warning(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("classes")
-        office.press("7а: make and print 2")
+        office.press("7а: make and print slips (2)")
         assert "127.0.0.1" in office.text and "data-loopback" in office.html

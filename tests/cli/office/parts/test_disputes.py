@@ -114,7 +114,7 @@ def test_an_objection_names_the_wrong_field_of_an_achievement(clerk: Clerk, slip
     slip.ask("dispute", about | {"wrong_field": "result"})
     clerk.type("outbox", "send")
     with unlocked_office(clerk.home) as office:
-        assert "The family says that this is wrong: the result." in office.get("classes")
+        assert "The family says that this detail is wrong: the result." in office.get("classes")
 
 
 def test_a_family_may_name_a_mark_in_small_letters_but_no_mark_in_words(clerk: Clerk, slip: HeldSlip) -> None:
