@@ -353,9 +353,15 @@ _TABLE: tuple[
         "record",
         Refused,
         "author",
-        "the family has declined: only what the law requires may be recorded",
+        "the family has opted out: only what the law requires may be recorded",
     ),
-    ("record.erased", "record", Refused, "author", "the family had this erased: it cannot be recorded again"),
+    (
+        "record.erased",
+        "record",
+        Refused,
+        "author",
+        "the family had this record erased: it cannot be recorded again",
+    ),
     ("record.request", "record", Refused, "author", "the family did not sign this request"),
     (
         "record.family_key",

@@ -170,7 +170,9 @@ def passphrase(
     "pledger agency card --url https://new.example --root-key /media/stick/root.key",
     "pledger agency card --rotate witness --rotate node -o card.draft",
 )
-@click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to replace.")
+@click.option(
+    "--rotate", multiple=True, type=click.Choice(ROTATED), help="Which of the agency's keys to replace."
+)
 @click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of a registrar to add.")
 @click.option(
     "--drop-registrar", "drop", multiple=True, type=HEX32, help="Public key of a registrar to remove."

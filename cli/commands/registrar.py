@@ -96,8 +96,12 @@ def agency_options(function: Decorated) -> Decorated:
     help="Kinds of records, separated by commas; or all, for every kind that the role may read or write; or "
     "none, for a key that only confirms colleagues' actions.",
 )
-@click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
-@click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
+@click.option(
+    "--from", "valid_from", type=ISO_DATE, required=True, help="The first day on which the rights are valid."
+)
+@click.option(
+    "--until", "valid_until", type=ISO_DATE, required=True, help="The last day on which the rights are valid."
+)
 @agency_options
 @passphrase_option
 @as_folder_owner
@@ -173,7 +177,7 @@ def _advise_second_key(unit: str) -> None:
 
 @command("renew", "pledger staff renew --until LAST_DAY")
 @click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
-@click.option("--until", type=ISO_DATE, required=True, help="Last day.")
+@click.option("--until", type=ISO_DATE, required=True, help="The last day on which the rights are valid.")
 @yes_option
 @agency_options
 @passphrase_option
@@ -256,7 +260,7 @@ def _show_renewed(
     ]
     rows = [(row["key"], row["school"] or "", row["role"] or "", row["why"]) for row in left_out]
     table = Table(columns=headings(["key", "school", "role", "reason"]), rows=rows)
-    heading = say("Not renewed. If these rights are still needed: pledger staff grant")
+    heading = say("These grants were not renewed. If the rights are still needed: pledger staff grant")
     output.show(
         {
             "until": until.isoformat(),
@@ -304,9 +308,12 @@ def widen_command(
         )
     narrow = _too_narrow(agency, [grant for grant in grants if not keys or grant.key in keys])
     if narrow:
-        check_wanted(say("Add these kinds to the grants?"), _narrow_table(narrow), yes=yes)
+        check_wanted(say("Add these kinds of records to the grants?"), _narrow_table(narrow), yes=yes)
     _send_grants(agency, registrar, [widening.wider for widening in narrow])
-    output.show({"widened": list(map(_widening_value, narrow))}, say("grants widened: {grants}", len(narrow)))
+    output.show(
+        {"widened": list(map(_widening_value, narrow))},
+        say("grants extended to more kinds of records: {grants}", len(narrow)),
+    )
 
 
 def _too_narrow(agency: AgencyDirectory, grants: Sequence[StaffGrant]) -> list[Widening]:

@@ -130,7 +130,9 @@ shorten_option = click.option(
     help="The kinds of records: russia (the default for a new ledger), england, or a JSON file.",
 )
 @click.option("--recovery-key", type=HEX32, help="Recovery key (hex), needed with one or two agencies.")
-@click.option("--last-write-day", type=ISO_DATE, help="Last day on which staff may write.")
+@click.option(
+    "--last-write-day", type=ISO_DATE, help="Last day on which staff may add records to the ledger."
+)
 @shorten_option
 @directory_option
 def draft(

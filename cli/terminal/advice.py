@@ -70,7 +70,7 @@ _LOST_AT_THE_NODE = Advice(
         "restored: type pledger outbox send, then run this command again"
     ),
     page_text=Sentence("An earlier record that this list depends on is missing from the server."),
-    page_todo=Sentence("Send it again. If it is refused again, tell the agency's operator."),
+    page_todo=Sentence("Send the list again. If it is refused again, tell the agency's operator."),
     is_worth_again=True,
 )
 _BY_CODE: Mapping[str, Advice] = {
@@ -142,7 +142,7 @@ _BY_CODE: Mapping[str, Advice] = {
             "type pledger outbox discard ENTRY, and ask a colleague who has the necessary rights to import "
             "the list"
         ),
-        page_text=Sentence("Your rights do not cover this."),
+        page_text=Sentence("Your rights do not cover these records."),
         page_todo=Sentence(
             "Ask a colleague who has the necessary rights to import the list, or ask the registrar to "
             "extend your rights."
@@ -166,14 +166,18 @@ _BY_CODE: Mapping[str, Advice] = {
         page_todo=Sentence("Take the pupil out of the file, and import it again."),
     ),
     LEFT: Advice(
-        terminal=Sentence("this is final: ask the agency where the school keeps its records from now on"),
+        terminal=Sentence(
+            "the agency has left permanently: ask it where the school keeps its records from now on"
+        ),
         page_text=Sentence("Your agency has left the ledger, so nothing new can be recorded or shared."),
-        page_todo=Sentence("This is final. Ask the agency where the school keeps its records from now on."),
+        page_todo=Sentence(
+            "The agency has left permanently. Ask it where the school keeps its records from now on."
+        ),
     ),
     "record.enrolment": _LOST_AT_THE_NODE,
     "record.notice": _LOST_AT_THE_NODE,
     "record.supersedes": _LOST_AT_THE_NODE,
-    "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the folder")),
+    "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the workspace's folder")),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
     "outbox.prefix": Advice(terminal=Sentence("to see the entries, type pledger outbox list")),
     "subject.similar": Advice(terminal=Sentence("if it is a separate subject, add --apart")),
@@ -320,8 +324,8 @@ def advice_on(reason: str) -> str:
 def destroy_reminder(asked: AnsweredQuery) -> str:
     """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
     return say(
-        "The family that gave you the number …{ending} ({agency}) stopped sharing its records on {day}: "
-        "destroy all your notes, then type pledger portfolio --shared {ending} --destroyed",
+        "The family that gave you the access number …{ending} ({agency}) stopped sharing its records on "
+        "{day}: destroy all your notes on them, then type pledger portfolio --shared {ending} --destroyed",
         asked.ending,
         asked.agency,
         asked.ended,

@@ -60,7 +60,9 @@ DOCTOR = {
         "waits for the other to cosign first: {detail}"
     ),
     "outside_witness": Sentence("an outside witness does not cosign this log: {detail}"),
-    "upgrade": Sentence("this version of pledger is too old to read the newest entries of: {detail}"),
+    "upgrade": Sentence(
+        "this version of pledger is too old to read the newest entries of these logs: {detail}"
+    ),
     "others": Sentence("entries or cosignatures from other agencies are missing: {detail}"),
     "agencies": Sentence("other agencies have problems: {detail}"),
     "proxy": Sentence(
@@ -85,8 +87,8 @@ DOCTOR = {
 _REPAIR = Sentence("pledger repair --dir {dir}")
 DOCTOR_DO = {
     "copy": Sentence(
-        "keep that copy, and stop this one permanently: {stop}. Then run pledger node doctor on the other "
-        "machine. If this copy is the one to keep, stop the other one instead"
+        "keep the other copy of the node, and stop this one permanently: {stop}. Then run pledger node "
+        "doctor on the other machine. If this copy is the one to keep, stop the other one instead"
     ),
     "settings": Sentence("correct the file as described, then: pledger node doctor --dir {dir}"),
     "settings_copy": Sentence("correct the file as described, or restore it from the last backup: {command}"),

@@ -114,7 +114,10 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
     yield from answer_of(run.added).parts
     yield from answer_of(run.corrected).parts
     if run.cases:
-        yield say("Cases waiting for the clerk's decision in pledger office: {cases}.", len(run.cases))
+        yield say(
+            "Questions from this import that wait for the clerk's decision in pledger office: {cases}.",
+            len(run.cases),
+        )
     if run.is_held:
         yield say(
             "This import would correct {changed} of {live} records, in addition to {recent} corrected in "

@@ -78,9 +78,9 @@ def _problem_text(problem: LogProblem) -> str:
 def consequences_text(findings: Findings) -> str:
     """Return the line that counts the secondary problems, which are not listed one by one."""
     return say(
-        "{count} more problem may be a result of this",
+        "{count} more problem may be a result of those above",
         len(findings.consequences),
-        plural="{count} more problems may be a result of this",
+        plural="{count} more problems may be a result of those above",
     )
 
 

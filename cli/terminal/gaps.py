@@ -13,7 +13,9 @@ from pledger.workspace.reports.gaps import MARKS, Gap, Reason
 
 _ABOUT_KINDS = {
     Reason.NO_RIGHTS: Sentence("Your rights do not let you see these records: {kinds}."),
-    Reason.ONLY_OWN: Sentence("Of these records you see only those that you have signed yourself: {kinds}."),
+    Reason.ONLY_OWN: Sentence(
+        "For these kinds, you see only the records that you have signed yourself: {kinds}."
+    ),
     Reason.FAMILY_REQUEST: Sentence("Some records are hidden or erased at the family's request: {kinds}."),
     Reason.UNPROVEN: Sentence(
         "Some records are hidden because the server says that they were destroyed: {kinds}."

@@ -99,7 +99,10 @@ def join_as_recovery_holder(
         {"check_code": code, "key_file": str(path)},
         say("Keep this key in a safe, in two copies: {path}", path),
         say("Check code: {code}", code),
-        say("Read the code out yourself to both agencies: the existing one, and the one that is joining."),
+        say(
+            "Read the check code out yourself to both agencies: the existing one, and the one that is "
+            "joining."
+        ),
     )
 
 
@@ -169,7 +172,7 @@ def _show_request(config: Config, code: str, newest: Roster) -> None:
     output.show(
         _agency_value(config) | {"is_admitted": False, "check_code": code},
         *_request_lines(code, newest),
-        say("When they have voted: {command}", f"pledger join{dir_words(config.directory)}"),
+        say("When the agencies have voted: {command}", f"pledger join{dir_words(config.directory)}"),
     )
 
 
@@ -177,7 +180,8 @@ def _request_lines(code: str, newest: Roster) -> list[str]:
     return [
         say("Check code: {code}", code),
         say(
-            "Read the code out to each of these agencies, who will enter it in pledger admit: {agencies}",
+            "Read the check code out to each of these agencies, who will enter it in pledger admit: "
+            "{agencies}",
             ", ".join(newest.agencies),
         ),
     ]

@@ -180,7 +180,10 @@ def ballot_lines(ballot: Ballot) -> list[str]:
     missing = (name for name in voters(ballot.before, ballot.draft)[0] if name not in ballot.votes)
     return [
         say("Version {version} of the roster has {given} of {needed} votes.", version, given, ballot.needed),
-        say("It takes effect when enough of these have voted: {voters}", voters_text(ballot.before, missing)),
+        say(
+            "The new roster takes effect when enough votes are in. Not voted yet: {voters}",
+            voters_text(ballot.before, missing),
+        ),
     ]
 
 

@@ -105,11 +105,11 @@ def agencies_of(status: NodeStatus) -> list[dict[str, Any]]:
 
 def _problem_of(agency: str, log: _Log, status: NodeStatus) -> str:
     if log.fork is not None and log.fork.is_proven:
-        return say("its log has forked")
+        return say("this agency's log has forked")
     if log.pull_error is not None:
-        return say("its log is not being copied: {problem}", log.pull_error)
+        return say("this agency's log is not being copied: {problem}", log.pull_error)
     if status.lagging is not None and agency in status.lagging.agencies:
-        return say("it has not cosigned the newest entries of {agency}", status.agency)
+        return say("this agency has not cosigned the newest entries of {agency}", status.agency)
     return ""
 
 

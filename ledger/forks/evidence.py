@@ -172,12 +172,13 @@ def parse_evidence(raw: bytes) -> Fork:
             origins = {parse_origin(_read_card(side).origin) for side in (one, two)}
             if len(origins) != 1 or not one < two:
                 raise Malformed(
-                    "invalid fork evidence: the two openings must be of the same era and in ascending order"
+                    "invalid fork evidence: the two opening entries must be of the same era and in "
+                    "ascending order"
                 )
             return Fork(origin=origins.pop(), kind="opening", index=0, evidence=raw)
     raise Malformed(
-        "invalid fork evidence: expected two checkpoints, two checkpoints with two leaves, or two era "
-        "openings"
+        "invalid fork evidence: expected two checkpoints, two checkpoints with two leaves, or two opening "
+        "entries of an era"
     )
 
 
@@ -353,7 +354,9 @@ def _read_card(side: list[Any]) -> Card:
             card = parse_governance(body)
             if isinstance(card, Card):
                 return card
-    raise Malformed("invalid fork evidence: expected [header, signature, card, place, path] for each opening")
+    raise Malformed(
+        "invalid fork evidence: expected [header, signature, card, place, path] for each opening entry"
+    )
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
@@ -361,7 +364,9 @@ def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: Su
     keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
-        raise VerificationError("both openings of the era name the same log key, so they do not prove a fork")
+        raise VerificationError(
+            "both opening entries of the era name the same log key, so they do not prove a fork"
+        )
 
 
 def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Card:
@@ -373,11 +378,11 @@ def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Ca
     header = parse_header(raw)
     if (header.ledger_id, header.agency) != (suspects.ledger_id, origin.agency) or not header.is_public:
         raise VerificationError(
-            "invalid fork evidence: an opening is not a public entry of this ledger and agency"
+            "invalid fork evidence: an era's opening entry is not a public entry of this ledger and agency"
         )
     if header.author not in suspects.root_keys:
         raise VerificationError(
-            "an era's opening must be signed by the agency's root key, but is signed by {author}…",
+            "an era's opening entry must be signed by the agency's root key, but is signed by {author}…",
             header.author.hex()[:16],
         )
     crypto.check_signature(header.author, DOMAIN + raw, signature)

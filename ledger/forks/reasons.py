@@ -8,7 +8,7 @@ REASON_TEXTS = {
     "fork": Sentence("the log had two histories"),
     "key_lost": Sentence("a key was lost"),
     "key_stolen": Sentence("a key was stolen"),
-    "restored": Sentence("restored from a backup"),
+    "restored": Sentence("the node was restored from a backup"),
     "wrong_hour": Sentence("the node's clock was wrong"),
     "invalid_tail": Sentence("the log ended with invalid entries"),
     "root_changed": Sentence("the root key was changed"),

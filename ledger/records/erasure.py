@@ -184,7 +184,10 @@ def _checked_portfolio(
         elif record.hash not in copies:
             raise VerificationError("the proof of erasure refers to an unknown slip")
         if (second := second_of(record)) is not None and is_backdated(second, envelope_of(record)):
-            raise VerificationError("a confirmation is dated before its request")
+            raise VerificationError(
+                "in the proof of erasure, a colleague's confirmation is dated before the request that it "
+                "confirms"
+            )
     held = portfolio_records(
         add_all(Portfolio(record_schema=known.record_schema), _in_order(records, copies))
     )

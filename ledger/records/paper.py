@@ -57,7 +57,7 @@ CLOCKS_APART_MS = 10 * 60 * 1000
 """Largest difference between the clocks of two signers: a node allows each five minutes from its own."""
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff gives the colleague who confirms it."""
-NEEDS_CONFIRMATION = Sentence("a second member of staff must confirm this")
+NEEDS_CONFIRMATION = Sentence("a second member of staff must confirm this request")
 _REASONS = ("decision_changed", "court")
 """Reasons for which staff can end a slip. "Misfiled" is not among them, because the content of misfiled
 records is destroyed."""
@@ -95,8 +95,8 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
     taken_back = held.live.get(record.supersedes or b"") if first.name == PAPER else None
     if taken_back is not None and not may_take_back_on_paper(taken_back, held):
         return Sentence(
-            "this request was made with slip {number}, and only that slip can withdraw it: if the slip is "
-            "lost, end it first",
+            "this request was made with slip {number}, and only that slip's holder can withdraw it: if the "
+            "slip is lost, cancel the slip first",
             slip_number(held.asker_of(taken_back)),
         )
     return NEEDS_CONFIRMATION if second is None and needs_confirmation(first, act.kind, act.fields) else ""
@@ -152,7 +152,7 @@ def _check_second(first: Envelope, second: Envelope) -> None:
     if (second.name, dict(second.arguments)) != (CONFIRM, {"request": first.id}):
         raise Malformed("the second member of staff confirmed a different request")
     if second.key == first.key:
-        raise Malformed("you entered this, so you cannot confirm it: ask a colleague")
+        raise Malformed("you entered this request, so you cannot confirm it: ask a colleague")
     if (second.day - first.day).days > DAYS_TO_CONFIRM:
         raise Malformed("the request was not confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
 

@@ -51,7 +51,7 @@ def parse_policy(text: str) -> Policy:
     """Return the policy in ``text``; raise `Malformed` with the line number if a line is wrong."""
     lines = text.split("\n")
     if len(lines) > LINES_MAX:
-        raise Malformed("the policy has more than {most} lines", LINES_MAX)
+        raise Malformed("the witness policy has more than {most} lines", LINES_MAX)
     reader = _PolicyParser()
     for number, line in enumerate(lines, start=1):
         words = line.split("#", 1)[0].split()
@@ -61,7 +61,7 @@ def parse_policy(text: str) -> Policy:
         except Malformed as error:
             raise Malformed("policy line {number}: {problem}", number, error) from None
     if reader.quorum is None:
-        raise Malformed("the policy has no quorum line")
+        raise Malformed("the witness policy has no quorum line")
     return Policy(
         logs=reader.logs,
         witnesses=reader.witnesses,
@@ -126,7 +126,7 @@ class _PolicyParser:
                 self.groups[name] = WitnessGroup(needed=_needed(needed, len(members)), members=tuple(members))
             case ["quorum", name] if self.quorum is None:
                 if name != NO_QUORUM and name not in self.witnesses and name not in self.groups:
-                    raise Malformed("{name} is not defined", name)
+                    raise Malformed("the witness or group {name} is not defined", name)
                 self.quorum = name
             case _:
                 raise Malformed(
@@ -144,7 +144,7 @@ class _PolicyParser:
 
     def _define(self, name: str) -> None:
         if name == NO_QUORUM or name in self.witnesses or name in self.groups:
-            raise Malformed("{name} is defined already", name)
+            raise Malformed("the name {name} is defined already", name)
         self._free.add(name)
 
     def _take_members(self, members: list[str]) -> None:

@@ -253,4 +253,7 @@ def _unread_warnings(names: list[str], rosters: list[Roster], agencies: list[Age
         read |= {format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)}
     unread = [name for name in names if name not in read and not name.endswith("/")]
     more = [f"{len(unread) - PROBLEMS_MAX} more files were not read"] if len(unread) > PROBLEMS_MAX else []
-    return [Sentence("{name} was not read", repr(name[:200])) for name in unread[:PROBLEMS_MAX]] + more
+    return [
+        Sentence("the file {name} was not read, so it was not verified", repr(name[:200]))
+        for name in unread[:PROBLEMS_MAX]
+    ] + more

@@ -30,12 +30,14 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
     agencies = {f"{ledger}/{agency.agency}": agency for agency in audit.agencies}
     named = {origin.rpartition("/")[0] for origin in policy.logs if origin.startswith(f"{ledger}/")}
     if policy.logs and not named:
-        return with_problem(report, "log.unwitnessed", Sentence("the policy names no log of this ledger"))
+        return with_problem(
+            report, "log.unwitnessed", Sentence("the witness policy file names no log of this ledger")
+        )
     for name in sorted(named - agencies.keys()):
         report = with_problem(
             report,
             "log.unwitnessed",
-            Sentence("the policy names {agency}, which is in no version of the roster", name),
+            Sentence("the witness policy file names {agency}, which is in no version of the roster", name),
         )
     demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
     problems, warnings = list(report.problems), list(report.warnings)
@@ -66,7 +68,9 @@ def _witnesses_of(log: LogVerifier, policy: Policy) -> tuple[str, ...]:
 def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:
     listed = policy.logs.get(str(log.origin))
     if listed is not None and [listed.public_key] != log.log_keys():
-        yield violation("checkpoint.signature", Sentence("the policy lists a different key for this log"))
+        yield violation(
+            "checkpoint.signature", Sentence("the witness policy file lists a different key for this log")
+        )
     sizes = [parse_checkpoint(signed.text).size for signed in log.notes if has_quorum(policy, signed)]
     if (size := max(sizes, default=0)) < log.end:
         text = Sentence("outside witnesses have cosigned {size} of {end} entries", size, log.end)

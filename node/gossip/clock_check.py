@@ -79,7 +79,7 @@ class Clocks:
             return None
         texts = [_offset_text(name, offset) for name, offset in list(astray.items())[:NAMED_MAX]]
         if len(astray) > NAMED_MAX:
-            texts.append(Sentence("other agencies that differ: {number}", len(astray) - NAMED_MAX))
+            texts.append(Sentence("further agencies whose clocks differ: {number}", len(astray) - NAMED_MAX))
         return Sentence(
             "this node's clock differs from the clocks of other agencies ({differences}): correct it",
             joined("; ", texts),
@@ -179,5 +179,5 @@ def _time_text(time_s: float) -> str:
 def _offset_text(agency: str, offset_s: float) -> str:
     hours = f"{abs(offset_s) / 3600:.0f}"
     if offset_s > 0:
-        return Sentence("{agency} is {hours} hours ahead", agency, hours)
-    return Sentence("{agency} is {hours} hours behind", agency, hours)
+        return Sentence("the clock of {agency} is {hours} hours ahead", agency, hours)
+    return Sentence("the clock of {agency} is {hours} hours behind", agency, hours)

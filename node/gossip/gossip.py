@@ -183,7 +183,9 @@ class Gossip:
             raise VerificationError("{agency} belongs to another ledger", agency)
         after = merge(before, answer)
         if after.digest == since:  # if nothing has changed, the right answer is 304, after a wait
-            raise Malformed("{agency} reports old data as new", agency)
+            raise Malformed(
+                "{agency} reported a change in its list of logs, but sent the same list as before", agency
+            )
         self._clock.observe_time(agency, after.now_s)
         # if the known heads were forgotten meanwhile, all heads are checked again
         known_rows = set(before.rows if before and self._shown.list_of(agency) else ())

@@ -91,5 +91,7 @@ def _numbered(draft: Draft, row: Row) -> Draft:
 
 def _has_left(row: Row, pupil: Pupil) -> CellProblem:
     return row.problem(
-        LOCAL_ID, Sentence("{local_id} has left ({left})", pupil.local_id, pupil.left), PUPIL_LEFT
+        LOCAL_ID,
+        Sentence("pupil {local_id} has left the school ({left})", pupil.local_id, pupil.left),
+        PUPIL_LEFT,
     )

@@ -89,7 +89,7 @@ def is_list_of_marks(sheet: Sheet) -> bool:
 def read_marksheet(sheet: Sheet, label: str, owner: str) -> Marksheet:
     """Return the content of a marksheet. Raises `ListMalformed`, with ``label``, for any other sheet."""
     if not _seals_in(sheet):
-        text = Sentence("not a marksheet. Import it as a list")
+        text = Sentence("this file is not a marksheet made by pledger. Import it as a list")
         raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.none")])
     if (unsealed := _unseal(sheet, owner)) is None:
         text = Sentence(

@@ -79,7 +79,7 @@ class PupilChooser:
             is_by_id = mention.local_id in self._school.pupils.by_id
             is_twice = bool(pupils) and not is_by_id and counts[pupils, facts[row]] > 1
             if not why and (is_twice or pupils[0].local_id in several):
-                why = Sentence("is listed twice: are these two children?")
+                why = Sentence("this name is listed twice: are these two children?")
             if not why and not is_answered:
                 chosen[row] = pupils[0].local_id
                 continue
@@ -156,11 +156,11 @@ class PupilChooser:
             pupils = tuple(pupil for pupil in pupils if loose(pupil.class_name) == main_class) or pupils
         pupils = tuple(pupil for pupil in pupils if pupil.school == mention.school) or pupils
         if len(pupils) > 1:
-            return pupils, Sentence("matches {count} pupils: which one do you mean?", len(pupils))
+            return pupils, Sentence("this name matches {count} pupils: which one do you mean?", len(pupils))
         if self._is_mixed and not (class_name or is_by_id):
             return pupils, Sentence("most rows are from other schools: is this your pupil?")
         if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):
-            return pupils, Sentence("has left the school: do you mean this pupil?")
+            return pupils, Sentence("the matching pupil has left the school: do you mean this pupil?")
         return pupils, ""
 
     def _main_class(self) -> str:

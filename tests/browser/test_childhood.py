@@ -180,7 +180,9 @@ def move(child: Childhood, first: Clerk, north: Agency) -> Clerk:
     child.read_page()
 
     child.record(first, "transfer", exit_type="transferred", date=days_ago(30))
-    assert "will not see this" in child.record(club, "sport_award", title="Northern Open", date=today())
+    assert "will not see your record" in child.record(
+        club, "sport_award", title="Northern Open", date=today()
+    )
     second = child.staff(north, "second", "second-school")
     child.enrol(second, "basic", 5, "transfer")
     page = child.read_page()

@@ -372,7 +372,7 @@ def test_an_agency_that_leaves(drill: Drill) -> None:
     drill.follow_doctor(server, "settings")
     drill.check_readable()
     marks = clerk.file("marks.csv", other_marks(RESULTS, next(drill.subjects)))
-    assert "this is final" in clerk.type("import", marks, "--yes", code=output.REFUSED).stderr
+    assert "has left permanently: ask" in clerk.type("import", marks, "--yes", code=output.REFUSED).stderr
     drill.check_certified()
 
 

@@ -41,7 +41,9 @@ SOURCE = "family"
 _ALIKE = 0.7
 """The share of equal letters from which two titles count as similar."""
 
-_UNREADABLE = Sentence("This proposal cannot be opened, or its photo is not a usable picture. Decline it.")
+_UNREADABLE = Sentence(
+    "The family's proposal cannot be opened, or its photo is not a usable picture. Decline it."
+)
 _UNKNOWN_PUPIL = Sentence(
     "The pupil is not in the class register on this computer. Get the class register from your colleague, "
     "or decline the proposal."
@@ -256,4 +258,6 @@ def _answer(session: Session, received: ReceivedProposal, *, reason: str = "", r
 def set_muted(session: Session, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
     """Block all future proposals from a slip, or allow them again."""
     if _ask_about(session, "mute", pseudonym=pseudonym, slip=slip, is_muted=int(is_muted)) is None:
-        raise Usage("this computer no longer receives the school's proposals, so nothing was changed")
+        raise Usage(
+            "this computer no longer receives the achievements that families propose, so nothing was changed"
+        )

@@ -132,7 +132,7 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         if problem.problem.code != "node.unreadable":
             raise
         raise Usage(
-            "{agency} has no shared records for this number: the number was issued for another agency, or "
+            "{agency} has no shared records for this access number: it was issued for another agency, or "
             "the sharing has ended. Ask the family",
             agency,
         ) from None
@@ -205,7 +205,8 @@ def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
         ]
     if not matches:
         raise Usage(
-            "no shared records were viewed on this computer with a number that ends in {ending}", ending
+            "no shared records were viewed on this computer with an access number that ends in {ending}",
+            ending,
         )
     report_destroyed(session, matches)
     return matches[0]
@@ -216,8 +217,8 @@ def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None
     for ended in queries:
         if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(
-                "the family is still sharing these records: you can report your notes as destroyed only "
-                "after the sharing has ended"
+                "the family is still sharing these records: you can report that you destroyed your notes on "
+                "them only after the sharing has ended"
             )
     QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in queries])
 

@@ -294,7 +294,8 @@ class _ChildFinder:
         fault = second_number_fault(self._by_number, pupil, number)
         if pupil.second_number and not fault:
             fault = say(
-                "this pupil already has the second number {number}: change it on the pupil's page first",
+                "this pupil already has a second identifying number, {number}: change it on the pupil's "
+                "page first",
                 pupil.second_number,
             )
         if fault:
@@ -304,7 +305,8 @@ class _ChildFinder:
             return replace(
                 child,
                 text=say(
-                    "another pupil in the class has the same name: type the second number on the pupil's page"
+                    "another pupil in the class has the same name: to tell them apart, type the second "
+                    "number (such as a national pupil number) on the pupil's page"
                 ),
             )
         self._by_number[number] = pupil

@@ -124,7 +124,7 @@ class YearDraft:
             return ""
         return Sentence(
             "this pupil joined the current class on {day}: enter a later date in the pupil's row of the "
-            "draft",
+            "draft for the new school year",
             since,
         )
 

@@ -53,7 +53,7 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
     """
     lists, text = read_lists(session.store), clean(typed)
     if text not in (lists.marks if name == "value" else lists.subjects):
-        raise Usage("«{text}» is not in the list", text)
+        raise Usage("«{text}» is not in the school's list of subjects or marks", text)
     spelled = lists.own_mark if name == "value" else lists.subject
     names = [
         other

@@ -78,7 +78,8 @@ def set_desk(session: Session, *, is_open: bool) -> DeskReport | None:
         if refusal.problem.code != "node.unreadable":
             raise
         raise Usage(
-            "only a clerk with the rights to issue slips and record achievements can do this"
+            "only a clerk with the rights to issue slips and record achievements can start or stop "
+            "receiving families' proposals"
         ) from None
     DESK.write(session.store, Desk())  # so that `fetch_desk` does not take this for the effect of a restore
     return fetch_desk(session, is_chosen=is_open)

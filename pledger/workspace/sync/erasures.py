@@ -234,7 +234,8 @@ class Erasures:
         for name in wanted:
             if name not in cases:
                 raise Usage(
-                    "the erasure case {name} does not exist, or has changed: look at the list again",
+                    "the group of hidden records {name} does not exist, or has changed: look at the list "
+                    "again",
                     repr(name),
                 )
         return [cases[name] for name in wanted]

@@ -180,4 +180,4 @@ def test_damage_elsewhere_hides_no_witness_that_cosigned_both_histories(tmp_path
     notes = [line for line in whole.splitlines() if line.startswith("note:") and "sport" in line]
     damaged = folder_with(files | {"log/centre/1/checkpoint": b""}, tmp_path / "damaged")
     text = say("verify", damaged, *ledger, "--level", "certified", code=1)
-    assert "may be a result of this" in text and notes and all(note in text for note in notes)
+    assert "may be a result of those above" in text and notes and all(note in text for note in notes)

@@ -98,4 +98,4 @@ def test_the_commands_of_the_units_are_ours(name: str, tmp_path: Path) -> None:
     (tmp_path / "passphrase").write_text(PASSPHRASE)
     [typed] = re.findall(r"^ExecStart=/bin/true (.*)$", UNITS[name], re.MULTILINE)
     words = [re.sub(r"^(%[Sd])?/", f"{tmp_path}/", word) for word in typed.split()]
-    assert re.search("node.toml(: No such file| is not there)", say(*words, code=None))
+    assert re.search("node.toml(: No such file| does not exist)", say(*words, code=None))

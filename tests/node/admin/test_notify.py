@@ -46,7 +46,7 @@ def test_each_change_is_told_once(agency: Agency, nodes: Nodes, mailbox: Path) -
     assert "is healthy" in str(new_mail(agency, mailbox))
     assert new_mail(agency, mailbox) is None
     running.stop()
-    assert "it is not running" in str(new_mail(agency, mailbox))
+    assert "its process is not running" in str(new_mail(agency, mailbox))
     last = agency.config().data / "last.backup"
     (agency.directory.parent / "disk").mkdir()
     ask(

@@ -28,7 +28,7 @@ def test_a_clock_hours_off_is_told_by_enough_others() -> None:
         assert clocks.reason_to_wait(NOW * 1000, names, HOUR) is None
         clocks.observe_time(name, NOW + 3 * ASTRAY_S)
     reason = clocks.reason_to_wait(NOW * 1000, names, HOUR)
-    assert reason is not None and "1 is 6 hours ahead; 2 is" in reason
+    assert reason is not None and "1 is 6 hours ahead; the clock of 2 is" in reason
     assert clocks.reason_to_wait((NOW + 3 * ASTRAY_S) * 1000, names, HOUR) is None
 
 
@@ -62,7 +62,7 @@ def test_the_stamp_of_a_cosignature_is_a_time_that_its_clock_has_passed() -> Non
         clocks.observe_stamp(name, now_ms // 1000 + ASTRAY_S + 60)
         clocks.observe_stamp(name, now_ms // 1000 - 10 * 3600)
     reason = clocks.reason_to_wait(now_ms, names, 0)
-    assert reason is not None and "a is 2 hours ahead; b is" in reason
+    assert reason is not None and "a is 2 hours ahead; the clock of b is" in reason
     assert clocks.reason_to_wait(now_ms + ASTRAY_S * 1000, names, 0) is None
 
 

@@ -124,7 +124,7 @@ def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: Scho
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict)
     back = {"action": "withdraw", "arguments": {"record": no["record"]}}
-    assert "only that slip can withdraw it" in str(office.clerk.form(back))
+    assert "only that slip's holder can withdraw it" in str(office.clerk.form(back))
     end_slip(school, key_record(school, parent))
     asked = office.clerk.form(back)
     assert not school.shows_marks()

@@ -284,7 +284,9 @@ def test_a_link_to_a_folder_is_named(tmp_path: Path) -> None:
     """A web server would serve what it leads to."""
     taken(World().tree(), tmp_path)
     (tmp_path / "log/sport/2").symlink_to(tmp_path / "log/centre/1", target_is_directory=True)
-    assert judged(World(), str(tmp_path)).warnings == ("'log/sport/2' was not read",)
+    assert judged(World(), str(tmp_path)).warnings == (
+        "the file 'log/sport/2' was not read, so it was not verified",
+    )
 
 
 def test_a_copy_that_stops_at_any_write_still_verifies(tmp_path: Path) -> None:

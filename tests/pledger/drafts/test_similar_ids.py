@@ -14,12 +14,13 @@ from pledger.imports.reader import read_sheets
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (
-    "looks like {meant} in the class register or this list: spell it the same way, or use a different number "
-    "if it is a different child"
+    "this pupil number looks like {meant} in the class register or this list: spell it the same way, or use "
+    "a different number if it is a different child"
 )
 ZEROS = (
-    "differs from {meant} in the class register or this list by leading zeros, which spreadsheets drop: "
-    "format the column as text and type {meant}, or use a different number if it is a different child"
+    "this pupil number differs from {meant} in the class register or this list by leading zeros, which "
+    "spreadsheets drop: format the column as text and type {meant}, or use a different number if it is a "
+    "different child"
 )
 BESIDE = "the spreadsheet has added characters to {plain}: format the column as text and type {plain}"
 DATE = (
@@ -27,8 +28,8 @@ DATE = (
     "numbers again"
 )
 ERROR = (
-    "a spreadsheet error instead of the number: widen the column or correct the formula, and save the list "
-    "again"
+    "the cell has a spreadsheet error instead of the pupil's number: widen the column or correct the "
+    "formula, and save the list again"
 )
 DIGITS = (
     "the spreadsheet kept only the first digits of this long number: format the column as text, and type the "

@@ -183,7 +183,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         terms = {"kinds": ["subject_result"], "recipient": "sport", "purpose": "admission", "until": until}
         text = office.press("Check it", {"form": ("show.pdf", b"show")}, **terms, signed_on=TODAY)
         assert "sport may see these records until" in text
-        assert "Give this number to the staff of sport" in office.press("Sign")
+        assert "Give this access number to the staff of sport" in office.press("Sign")
         open_alena(office, "A form the family signed")
         text = office.press("Show what the family asked for")
         assert "shown to nobody outside the school" in text and "on paper" in text
