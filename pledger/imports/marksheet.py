@@ -92,7 +92,7 @@ def read_marksheet(sheet: Sheet, label: str, owner: str) -> Marksheet:
     ``label`` names the file in errors. ``owner`` names the ledger and school that the marksheet must be from.
     """
     if not _seals_in(sheet):
-        text = Sentence("not a marksheet. Import it as a list")
+        text = Sentence("this file is not a marksheet made by pledger. Import it as a list")
         raise ListMalformed([CellProblem(file=label, text=text, code="marksheet.none")])
     if (unsealed := _unseal(sheet, owner)) is None:
         text = Sentence(
