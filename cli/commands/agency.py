@@ -36,6 +36,7 @@ from cli.terminal.options import (
     FILE,
     HEX32,
     LOG_PLACE,
+    OUTPUT_FILE,
     command,
     directory_option,
     group,
@@ -184,7 +185,9 @@ def passphrase(
 )
 @click.option("--url", "urls", multiple=True, help="The node's new URL.")
 @click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
-@click.option("-o", "target", type=FILE, help="Write the draft to this file, for `pledger agency sign`.")
+@click.option(
+    "-o", "target", type=OUTPUT_FILE, help="Write the draft to this file, for `pledger agency sign`."
+)
 @click.option(
     "--root-key",
     "key_file",
@@ -247,7 +250,7 @@ def card(
 @command("sign", "pledger agency sign card.draft --root-key /media/stick/root.key -o card.entry")
 @click.argument("draft", type=EXISTING_FILE)
 @click.option("--root-key", "key_file", required=True, type=EXISTING_FILE, help="The agency's root key file.")
-@click.option("-o", "target", required=True, type=FILE, help="Write the signed card to this file.")
+@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the signed card to this file.")
 @registrar_option
 @root_passphrase_option
 def sign(

@@ -15,7 +15,7 @@ import click
 from cli.terminal import output
 from cli.terminal.answer import Part, Table
 from cli.terminal.fork_verdict import BRANCH_COLUMNS, KEY_NOT_PERSON, branch_row, explanation, fork_value
-from cli.terminal.options import FILE, command, directory_option
+from cli.terminal.options import OUTPUT_FILE, command, directory_option
 from ledger.errors import MissingData
 from ledger.forks.evidence import accused_key, parse_evidence
 from ledger.origin import check_name, is_era
@@ -67,7 +67,7 @@ def show(log: str, url: str | None, directory: Path) -> None:
 @command("export", "pledger repair export district:1 -o district.fork")
 @click.argument("log", metavar="AGENCY[:ERA]")
 @click.option(
-    "-o", "target", required=True, type=FILE, help="Write the evidence to this file (less than 4 KiB)."
+    "-o", "target", required=True, type=OUTPUT_FILE, help="Write the evidence to this file (less than 4 KiB)."
 )
 @url_option
 @directory_option

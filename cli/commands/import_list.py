@@ -15,6 +15,7 @@ from cli.terminal.options import (
     FILE,
     HEX32,
     ISO_DATE,
+    OUTPUT_FILE,
     again_option,
     command,
     correct_option,
@@ -54,7 +55,7 @@ from pledger.errors import Usage
 )
 @click.option(
     "--save-reading",
-    type=FILE,
+    type=OUTPUT_FILE,
     help="Save the column mapping to a file, to reuse it for files with the same header.",
 )
 @click.option(

@@ -11,6 +11,7 @@ from cli.terminal import output
 from cli.terminal.marksheets import sign_returned
 from cli.terminal.options import (
     FILE,
+    OUTPUT_FILE,
     again_option,
     command,
     correct_option,
@@ -68,7 +69,7 @@ from pledger.workspace.sync.session import Session
     "-o",
     "target",
     required=True,
-    type=FILE,
+    type=OUTPUT_FILE,
     help="The file to create: .zip, or .xlsx for a single marksheet.",
 )
 @with_session

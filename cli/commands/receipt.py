@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.options import FILE, HEX32, command, home_option
+from cli.terminal.options import HEX32, OUTPUT_FILE, command, home_option
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import parse_proof
@@ -44,7 +44,7 @@ PROOF_BYTES_MAX = 2 * 1024 * 1024
     "pledger outbox wait award.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger LEDGER_ID",
 )
 @click.argument("entry", metavar="ENTRY|FILE")
-@click.option("-o", "target", required=True, type=FILE, help="The file in which to save the receipt.")
+@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="The file in which to save the receipt.")
 @click.option(
     "--timeout",
     "timeout_s",

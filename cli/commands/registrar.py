@@ -26,11 +26,11 @@ import click
 from cli.terminal import output
 from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
-    FILE,
     FOLDER,
     HEX32,
     ISO_DATE,
     LOG_PLACE,
+    OUTPUT_FILE,
     Decorated,
     about_options,
     as_folder_owner,
@@ -289,7 +289,7 @@ def widen_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Let staff who were granted all kinds read everything that their role may read.
+    """Extend old grants made with --kinds all to the kinds of records that their role may read now.
 
     In release 0.1.0, --kinds all covered only the kinds that a role writes, so a head teacher could not read
     marks. A change of the record schema can also leave grants incomplete. The role and the expiry date stay
@@ -558,7 +558,7 @@ COLUMNS = ("school", "state", "records", "records_before")
     required=True,
     help="First day of an earlier period of the same length, for comparison.",
 )
-@click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
+@click.option("-o", "target", type=OUTPUT_FILE, required=True, help="CSV file to write.")
 @agency_options
 @passphrase_option
 def recorded_command(

@@ -35,8 +35,8 @@ from cli.terminal.fork_verdict import BRANCH_COLUMNS, branch_row
 from cli.terminal.node_commands import NodeCommands
 from cli.terminal.options import (
     EXISTING_FILE,
-    FILE,
     HEX32,
+    OUTPUT_FILE,
     as_folder_owner,
     command,
     command_with_subcommands,
@@ -180,7 +180,7 @@ def repair_command(
 @click.option(
     "-o",
     "target",
-    type=FILE,
+    type=OUTPUT_FILE,
     help="Write the draft to this file, for `pledger repair sign`. Without -o the plan is only shown.",
 )
 @directory_option
@@ -219,7 +219,9 @@ def plan(
 @command("sign", "pledger repair sign era.draft --root-key /media/stick/root.key -o era.entry")
 @click.argument("draft", type=EXISTING_FILE)
 @root_key_option
-@click.option("-o", "target", required=True, type=FILE, help="Write the signed opening entry to this file.")
+@click.option(
+    "-o", "target", required=True, type=OUTPUT_FILE, help="Write the signed opening entry to this file."
+)
 @registrar_option
 @directory_option
 @root_passphrase_option

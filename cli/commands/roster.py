@@ -25,6 +25,7 @@ from cli.terminal.options import (
     FILE,
     HEX32,
     ISO_DATE,
+    OUTPUT_FILE,
     command,
     directory_option,
     group,
@@ -32,8 +33,9 @@ from cli.terminal.options import (
     overrule_option,
     root_key_option,
     root_passphrase_option,
+    yes_option,
 )
-from cli.terminal.prompts import take_passphrase, unlock
+from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from cli.terminal.roster_text import describe_changes, last_write_text, show_ballot
 from ledger.days import day_number
 from ledger.governance.differences import differences
@@ -98,7 +100,7 @@ shorten_option = click.option(
     "pledger roster draft --next --record-schema russia -o roster-2.json",
 )
 @click.argument("agencies", nargs=-1, type=EXISTING_FILE)
-@click.option("-o", "target", required=True, type=FILE, help="Write the draft to this file.")
+@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the draft to this file.")
 @click.option(
     "--next", "is_next", is_flag=True, help="Draft the version that follows the newest roster in --dir."
 )
@@ -174,8 +176,8 @@ def draft(
     previous = before[-1] if before else None
     output.show(
         _roster_value(previous, roster) | _votes_value(before, roster),
-        f"drafted {target}: ledger {roster.ledger}, version {roster.version}, "
-        f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
+        f"drafted {target}: ledger {roster.ledger}, version {roster.version}; "
+        f"agencies: {len(roster.agencies)}, kinds of record: {len(roster.record_schema.kinds)}",
         *(describe_changes(previous, roster) if previous else [f"  ledger id {roster.hash.hex()}"]),
         f"  {_describe_votes(before, roster)}",
         f"  next: each signer runs pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
@@ -187,7 +189,7 @@ def draft(
     "-o",
     "target",
     required=True,
-    type=FILE,
+    type=OUTPUT_FILE,
     help="Write the key to this file. Somebody independent of all agencies should keep it.",
 )
 @directory_option
@@ -215,7 +217,7 @@ def recovery_key_command(
     "pledger roster sign roster-2.json --root-key /media/stick/root.key -o district.sig",
 )
 @click.argument("roster_file", type=EXISTING_FILE)
-@click.option("-o", "target", required=True, type=FILE, help="Write the signature to this file.")
+@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the signature to this file.")
 @click.option(
     "--recovery-key-file",
     type=EXISTING_FILE,
@@ -224,6 +226,7 @@ def recovery_key_command(
 @previous_option
 @shorten_option
 @overrule_option
+@yes_option
 @root_key_option
 @directory_option
 @recovery_passphrase_option
@@ -235,6 +238,7 @@ def sign(
     previous_file: Path | None,
     may_shorten: bool,
     may_overrule: bool,
+    yes: bool,
     root_key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
@@ -252,6 +256,12 @@ def sign(
             "give an agency's directory with --dir",
             roster.version - 1,
         )
+    content = [
+        *_describe_keys(roster),
+        *(describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
+    ]
+    is_asked = output.is_attended() and not yes  # scripts of 0.1.0 sign without --yes
+    check_wanted("Sign this roster? A vote cannot be withdrawn.", *content, yes=not is_asked)
     if recovery_key_file is not None:
         key = unlock(
             partial(read_recovery_key, recovery_key_file),
@@ -272,11 +282,9 @@ def sign(
     output.show(
         _roster_value(previous, roster) | {"signature": str(target), "unchecked": remarks},
         f"signed version {roster.version} for {vote.voter}: {target}",
-        *_describe_keys(roster),
-        *(describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
+        *([] if is_asked else content),
         *(f"  {remark}" for remark in remarks),
-        "  next: if you agree with all this, submit the signature with pledger roster post (for a first "
-        "roster: pledger roster finish); otherwise delete it",
+        "  next: submit the signature with pledger roster post (for a first roster: pledger roster finish)",
     )
 
 
@@ -391,7 +399,7 @@ COMMANDS = [
 
 def _describe_votes(before: Sequence[Roster], roster: Roster) -> str:
     votes = _votes_value(before, roster)
-    return f"needs {votes['signatures_needed']} signatures from: {', '.join(votes['may_sign'])}"
+    return f"signatures needed: {votes['signatures_needed']}, from {', '.join(votes['may_sign'])}"
 
 
 def _votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:

@@ -16,11 +16,11 @@ import click
 
 from cli.terminal import output
 from cli.terminal.answer import Table
-from cli.terminal.file_verdict import check_is_public, is_entry_file, is_key_file, judge_of, key_file_text
+from cli.terminal.file_verdict import check_is_public, is_entry_file, judge_of, key_file_text
 from cli.terminal.findings_text import LEDGER_VERIFIED, cause_of, consequences_text, meaning_of
 from cli.terminal.fork_verdict import verify_evidence
 from cli.terminal.ledger_verdict import AuditOutcome, Requirements, added_lines, verify_ledger
-from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, command, home_option, now
+from cli.terminal.options import ADDRESS, EXISTING_FILE, OUTPUT_FILE, command, home_option, now
 from cli.terminal.saved_verdict import verify_saved
 from cli.terminal.trust import TrustAnchor, await_own_entries, named_trust, own_trust
 from ledger.errors import LedgerError, Malformed
@@ -34,6 +34,7 @@ from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.report import Level, Report, problem_report
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.keyfile import is_key_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.policy_file import POLICY_BYTES_MAX, read_witnesses
@@ -97,7 +98,7 @@ WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger wit
     type=EXISTING_FILE,
     help="Require cosignatures from the outside witnesses listed in this tlog-policy file.",
 )
-@click.option("--report", "page", type=FILE, help="Also write a printable report to this HTML file.")
+@click.option("--report", "page", type=OUTPUT_FILE, help="Also write a printable report to this HTML file.")
 @home_option
 def verify(
     target: str | None,
@@ -267,8 +268,13 @@ def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Rep
 
 def _details(report: Report, findings: Findings, outcome: AuditOutcome | None) -> Iterator[str | Table]:
     """Yield the lines and tables below the verdict. ``outcome`` is None for a single proof."""
+    rosters = outcome.audit.rosters if outcome else ()
+    is_alone = bool(rosters) and len(rosters[-1].agencies) == 1
+    if is_alone and any(problem.code == "log.level" for problem in report.problems):
+        yield say(
+            "This ledger has only one agency, so no entry can be certified until a second agency joins."
+        )
     if report.verdict == "verified":
-        is_alone = outcome is not None and len(outcome.audit.rosters[-1].agencies) == 1
         yield say("Not checked: {list}.", joined("; ", [*report.unchecked, *[NO_COSIGNERS] * is_alone]))
     if report.shown is not None:
         yield _record_table(report.shown)

@@ -339,7 +339,7 @@ def problem_text(problem: CellProblem) -> str:
         record, signer, since = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
         text = say("{text} (recorded as {record}, by {signer}, at {since} UTC)", text, record, signer, since)
     elif existing is not None and problem.code in RULES:
-        text = say("{text} (recorded as {record})", text, existing.hash.hex()[:16])
+        text = say("{text} (the existing record is {record})", text, existing.hash.hex()[:16])
     return "; ".join(filter(None, [text, todo_text(problem)]))
 
 

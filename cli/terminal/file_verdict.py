@@ -68,11 +68,6 @@ def check_is_public(path: str, beginning: bytes) -> None:
             raise Usage(text, path)
 
 
-def is_key_file(data: bytes) -> bool:
-    """Return whether the data looks like a key file, even a damaged one."""
-    return data.startswith(b"{") and b'"argon2id"' in data
-
-
 def key_file_text(path: Path) -> str:
     """Describe a key file's owner and keys; raise `LedgerError` if the file is damaged."""
     public = read_public_keys(path)

@@ -104,6 +104,8 @@ def cause_of(problem: LogProblem) -> str:
     """Return the cause of a problem in words. ``--json`` has the code of the fault instead."""
     if problem.code == "leaf.version":
         return say("this program is too old")
+    if problem.code == "log.level":
+        return say("too few cosignatures")
     if problem.fault == "bundle":
         return say("this copy is damaged or forged") if problem.is_false else say("this copy is incomplete")
     return say("the entry's author") if problem.fault == "author" else say("the agency that owns the log")

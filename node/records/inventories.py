@@ -36,7 +36,7 @@ class Inventories:
     """Signs inventories (lists of a child's record hashes), and remembers those signed since the start."""
 
     def __init__(self, access: RecordAccess, system: Callable[[], Signer]) -> None:
-        """Note the log's state at the start. ``system`` returns the key that signs the inventories."""
+        """Note the log's state at the start. ``system`` returns the key that signs the lists of records."""
         self._access = access
         self._system = system
         self._first = self._at = self._head()

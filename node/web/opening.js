@@ -221,7 +221,7 @@ function typeDigits(slip) {
   return [
     offer,
     formOf(input, t("Show the records"), (form) => withDigits(slip, typedDigits(form))),
-    el("h2", {}, t("No digits on the slip?")),
+    el("h2", {}, t("Nobody wrote the 16 digits on your slip?")),
     paragraphs(
       t(
         "This slip was first opened on {day}, between {from} and {to}. If that was not your family, ring the school today: it will cancel this slip and give you a new one.",

@@ -12,12 +12,12 @@ from pledger.api.errors import public_errors
 from pledger.dossier.audit import verify_place
 
 
-def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "leaf") -> Report:
+def verify(source: str | os.PathLike[str], ledger_id: str | bytes, *, level: Level = "leaf") -> Report:
     """Verify every log of a ledger, and return the report. Needs no key and no workspace.
 
-    ``source`` is the path of a dossier or of a published folder, or the URL of a node. ``ledger_id`` has 64
-    hex digits, and must have reached you by a trusted way. With ``level="certified"`` the verdict is
-    "incomplete" while other agencies have not cosigned the newest entries.
+    ``source`` is the path of a dossier or of a published folder, or the URL of a node. ``ledger_id`` is 64
+    hex digits or 32 bytes, and must come from a source that you trust. With ``level="certified"`` the verdict
+    is "incomplete" while other agencies have not cosigned the newest entries.
 
     False or missing data gives a report with problems, and no exception. Raises `Unreachable` if the node
     does not answer, `Malformed` for an invalid argument, and `LedgerError` for a path that cannot be read.
@@ -28,6 +28,8 @@ def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "le
         if report.verdict != "verified":
             alert([problem.text for problem in report.problems])
     """
+    if isinstance(ledger_id, bytes):
+        ledger_id = ledger_id.hex()
     if not (isinstance(ledger_id, str) and re.fullmatch("[0-9a-f]{64}", ledger_id)):
         raise Malformed("{text} must be 32 bytes in hex", repr(ledger_id))
     if level not in get_args(Level):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from ledger.errors import LedgerError, Refused
@@ -15,12 +15,15 @@ from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 
 
 @contextmanager
-def public_errors() -> Iterator[None]:
-    """Raise each refusal as `Rejected`, and any other internal error as its nearest exported base class."""
+def public_errors(**arguments: str) -> Iterator[None]:
+    """Raise each refusal as `Rejected`, and any other internal error as its nearest exported base class.
+
+    ``arguments`` maps the fields of a record to the names under which the caller has passed them.
+    """
     try:
         yield
     except ListRefused as error:
-        raise Rejected(map(_public_problem, error.problems)) from None
+        raise Rejected(_public_problem(problem, arguments) for problem in error.problems) from None
     except Refused as error:
         problems = (Problem(index=None, code=one.rule.name, text=one.detail) for one in error.violations)
         raise Rejected(problems) from None
@@ -35,10 +38,10 @@ def public_errors() -> Iterator[None]:
         raise exported(error.args[0]) from error
 
 
-def _public_problem(problem: CellProblem) -> Problem:
+def _public_problem(problem: CellProblem, arguments: Mapping[str, str]) -> Problem:
     """Return a problem with the index of its item in place of the row, which counts from 1."""
     existing = problem.existing if problem.code == "record.identity" else None
-    column = "pupil" if problem.column == LOCAL_ID else problem.column
+    column = "pupil" if problem.column == LOCAL_ID else arguments.get(problem.column, problem.column)
     return Problem(
         index=problem.row - 1 if problem.row else None,
         code=problem.code,

@@ -204,4 +204,4 @@ def check_dossier(ledger: RunningNetwork, tmp_path: Path) -> None:
     said = pledger("verify", dossier, "--ledger", ledger_id, "--level", "certified")
     assert said.startswith("VERIFIED"), said
     said = pledger("verify", dossier, "--ledger", ledger_id, "--json")  # the text has only the first note
-    assert "continues in a later era" in said, said
+    assert "A later era has repaired it" in said, said

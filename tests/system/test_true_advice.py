@@ -90,7 +90,7 @@ def test_the_clerk_is_told_of_an_accepted_entry_behind_the_end_of_the_log(
     assert shown["index"] >= end
     for _ in range(2):
         assert clerk.ask("outbox", "send")["cut_off"] == [clerk.entries()[-1].entry_id.hex()]
-    assert "nothing to send" not in clerk.type("outbox", "send").output
+    assert "no entries are waiting" not in clerk.type("outbox", "send").output
 
 
 def test_the_old_server_opens_no_era_beside_the_node_that_has_moved(tmp_path: Path, nodes: Nodes) -> None:

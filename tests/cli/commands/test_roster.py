@@ -6,8 +6,12 @@ import json
 from collections.abc import Iterable
 from pathlib import Path
 
+import click
 import pytest
 
+from cli.main import pledger
+from cli.terminal import output
+from cli.terminal.options import OUTPUT_FILE
 from cli.terminal.roster_text import describe_changes
 from ledger.errors import VerificationError
 from ledger.governance.roster import parse_roster
@@ -165,7 +169,7 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
     write_secret(outside, "recovery", "recovery")
     roster, here = tmp_path / "next.json", ("--dir", made["district"].directory)
     said = say("roster", "draft", "--next", public("north", tmp_path), *here, "-o", roster)
-    assert "needs 2 signatures from: test/district/root, test/sport/root, test/recovery" in said
+    assert "signatures needed: 2, from test/district/root, test/sport/root, test/recovery" in said
     signatures = signed(roster, [made["district"]])
     finish(roster, signatures, made["district"], code=1)
     sign = ("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")
@@ -250,6 +254,44 @@ def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:
     file.write_bytes(b"[" * 4_500 + b"]" * 4_500)
     said = say("roster", "draft", file, "-o", tmp_path / "roster.json", code=2)
     assert "nested more than 32 levels" in said
+
+
+def test_no_output_replaces_a_key_file(tmp_path: Path) -> None:
+    """No backup has a root key. Every ``-o`` of every command has the type that refuses."""
+    key_file = tmp_path / "recovery.key"
+    make_recovery_key(key_file, PASSPHRASE, None, tmp_path / "agency")
+    before = key_file.read_bytes()
+    assert "must not be overwritten" in say("roster", "draft", "-o", key_file, code=2)
+    assert key_file.read_bytes() == before
+    commands = list(pledger.commands.values())
+    for made in commands:
+        commands += made.commands.values() if isinstance(made, click.Group) else ()
+    outputs = {(made.name, one.type) for made in commands for one in made.params if "-o" in one.opts}
+    assert {name for name, kind in outputs if kind is not OUTPUT_FILE} == {"export"}, "export adds to a copy"
+
+
+def test_a_person_sees_a_roster_and_can_decline_before_it_is_signed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    district, draft, signature = founded(tmp_path)["district"], tmp_path / "next.json", tmp_path / "next.sig"
+    shown = list[object]()
+    monkeypatch.setattr(output, "is_attended", lambda: True)
+    monkeypatch.setattr(output, "ask_yes", lambda question, *parts: shown.extend(parts))
+    for last_day, options, code in (("2040-01-01", (), 130), ("2041-01-01", ("--yes",), 0)):
+        say(
+            "roster",
+            "draft",
+            "--next",
+            "--last-write-day",
+            last_day,
+            "--dir",
+            district.directory,
+            "-o",
+            draft,
+        )
+        say("roster", "sign", draft, "--dir", district.directory, "-o", signature, *options, code=code)
+        assert signature.exists() == (code == 0)
+    assert "2040-01-01" in str(shown)
 
 
 def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:

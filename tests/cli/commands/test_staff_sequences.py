@@ -44,7 +44,7 @@ def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser, nodes:
     sent = clerk.say(*advised(kept, "outbox send"))
     [(record, entry, index)] = re.findall(r"Added record (\w+) \(entry (\w+), log index (\d+)\)", sent)
     at_rest(nodes)
-    assert "nothing to send" in clerk.say("outbox", "send")
+    assert "no entries are waiting" in clerk.say("outbox", "send")
     shown = clerk.say("show", entry)
     assert f"valid: index {index} of" in shown and "title=Chess Open" in shown
     verdict = clerk.say(*advised(clerk.say("prove", record, "-o", "award.json"), "verify"))

@@ -193,7 +193,12 @@ def test_a_refusal_names_every_pupil_who_cannot_move_or_leave(school: Workspace,
     assert refusal(clerk, lambda: school.leave("p1", "nobody", "p9", on=day, how="other")) == [unknown, left]
     assert refusal(clerk, lambda: move("p1", since=FIRST_DAY)) == [(0, "field.invalid", "since")]
     assert refusal(clerk, lambda: move("p1", to_class="Sunflowers")) == [(None, "field.invalid", "")]
-    assert refusal(clerk, lambda: school.leave("p1", on=tomorrow, how="other"))
+    assert [field for *_, field in refusal(clerk, lambda: school.leave("p1", on=tomorrow, how="other"))] == [
+        "on"
+    ]
+    assert refusal(clerk, lambda: school.leave("p1", on=day, how="transfer")) == [
+        (None, "field.invalid", "how")
+    ]  # type: ignore[arg-type]
     assert refusal(clerk, lambda: move("p1", to_class="11A")) == [(0, "pupil.unusual_move", "pupil")]
     move("p1", to_class="11A", confirmed=["pupil.unusual_move"])
     assert school.classes()["11A"] == ["p1"]
@@ -439,8 +444,7 @@ def test_an_argument_of_another_class_is_named(school: Workspace) -> None:
         untyped.wait(record.id)
     with pytest.raises(TypeError, match="text must be bytes, not str"):
         untyped.enrol(*CLASS, notice=replace(NOTICE, text="What we record"))
-    with pytest.raises(pledger.LedgerError, match="32 bytes in hex"):
-        pledger.verify(school.url, bytes.fromhex(school.ledger_id))
+    assert pledger.verify(school.url, bytes.fromhex(school.ledger_id)).verdict == "verified"
 
 
 def test_verify_knows_the_home_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -125,7 +125,7 @@ def test_a_false_receipt_holds_up_no_other_entry(alone: Town, monkeypatch: pytes
 def test_what_a_stopped_copy_accepted_in_the_same_era_is_sent_again(alone: Town) -> None:
     clerk = clerk_in(alone)
     award(clerk, 1)
-    assert "nothing to send" in clerk.type("outbox", "send").stdout
+    assert "no entries are waiting" in clerk.type("outbox", "send").stdout
     put_copy_back(alone)
     alone.start("district")
     assert clerk.ask("outbox", "send")["sent_again"] == [clerk.entries()[-1].entry_id.hex()]
@@ -142,7 +142,7 @@ def test_a_program_that_waits_for_a_lost_entry_sends_it_again(alone: Town) -> No
 
 def test_without_the_node_nobody_says_that_nothing_waits(alone: Town) -> None:
     alone.stop("district")
-    assert "nothing to send" not in clerk_in(alone).type("outbox", "send", code=5).output
+    assert "no entries are waiting" not in clerk_in(alone).type("outbox", "send", code=5).output
     assert clerk_in(alone).ask("outbox", "send", code=5)["unconfirmed"] == 1
 
 

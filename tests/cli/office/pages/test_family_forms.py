@@ -145,7 +145,7 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
         office.press("Next", happened="court")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
-        office.press("Enter the family's withdrawal")
+        office.press("The family withdraws this request")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
     with unlocked_office(colleague.home) as office:
@@ -187,7 +187,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         open_alena(office, "A form the family signed")
         text = office.press("Show what the family asked for")
         assert "shown to nobody outside the school" in text and "on paper" in text
-        office.press("Enter the family's withdrawal")
+        office.press("The family withdraws this request")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         assert "Not in force yet" in office.press("Sign")
         open_alena(office, "A form the family signed")

@@ -179,5 +179,5 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     assert town.times_recorded(clerk)["private"] == 1
     town.stop(*NAMES)
     said = clerk.type("outbox", "send")
-    assert (said.stdout, clerk.entries()) == ("nothing to send\n", [kept])
+    assert (said.stdout, clerk.entries()) == ("no entries are waiting\n", [kept])
     assert "could not be fetched" in said.stderr and "conflicts with" not in said.stderr
