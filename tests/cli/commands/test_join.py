@@ -138,7 +138,11 @@ def test_the_registrar_sees_that_an_applicant_claims_to_be_an_issuer(founder: Ne
     code = club.ask("join", invitation_of(founder), "--issuer", "club-3")["check_code"]
     assert open_workspace(club.home / ".pledger").settings.is_issuer
     said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
-    assert "no key for club-3 before" in said and "the portfolios of all schools" in said and "--yes" in said
+    assert (
+        "not granted any rights for club-3" in said
+        and "the portfolios of all schools" in said
+        and "--yes" in said
+    )
 
 
 def test_the_registrar_can_name_the_school_that_an_applicant_has_to_ask_for(founder: NewUser) -> None:
@@ -248,7 +252,7 @@ def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
     with monkeypatch.context() as patch:
         patch.setattr("cli.terminal.join_dialog.suppress", interrupt)
         said = sport.say("join", invitation_of(founder), "--agency", "sport", "--wait", code=2)
-    assert code in said and "go on with pledger join" in said and sport.files() == before
+    assert code in said and "to continue, type pledger join" in said and sport.files() == before
     assert "contains agency sport" in sport.say("join", "--agency", "football", code=2)
     founder.say("admit", code, other, "--yes")
     assert "sport has joined" in sport.say("join", "--wait", "--yes")
@@ -311,7 +315,7 @@ def test_another_agency_cannot_answer_for_the_inviting_node(three: list[NewUser]
     settings.write_text(settings.read_text().replace(f":{sport.port}", f":{district.port}"))
     NewUser(sport.home, district.port).serve(nodes)
     clerk = beside(district, "clerk")
-    assert "but sport answers there" in clerk.say("join", invitation, "--school", "school-7", code=1)
+    assert "the node there belongs to sport" in clerk.say("join", invitation, "--school", "school-7", code=1)
     assert not clerk.files()
 
 

@@ -41,7 +41,7 @@ def test_a_new_root_key_goes_to_the_stick_under_its_own_passphrase_and_cost(tmp_
     root, directory = tmp_path / "north.key", tmp_path / "north"
     words = [sys.executable, "-m", "cli.main", *NEW, "--dir", str(directory), "--root-key", str(root)]
     said = subprocess.check_output(words, cwd=REPOSITORY, env=os.environ | {"PLEDGER_PASSPHRASE": PASSPHRASE})
-    assert b"warning: that is the node's own disk" in said
+    assert b"warning: the root key is on the node's own disk" in said
     assert sorted(path.name for path in (directory / "keys").iterdir()) == ["node.key", "registrar.key"]
     cost = json.loads(root.read_text())["argon2id"]
     assert cost["operations"] * cost["memory_bytes"] >= 8 * INTERACTIVE.operations * INTERACTIVE.memory_bytes

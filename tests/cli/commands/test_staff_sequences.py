@@ -46,7 +46,7 @@ def test_a_record_is_signed_offline_sent_shown_and_proved(clerk: NewUser, nodes:
     at_rest(nodes)
     assert "no entries are waiting" in clerk.say("outbox", "send")
     shown = clerk.say("show", entry)
-    assert f"valid: index {index} of" in shown and "title=Chess Open" in shown
+    assert f"valid: index {index} in log" in shown and "title=Chess Open" in shown
     verdict = clerk.say(*advised(clerk.say("prove", record, "-o", "award.json"), "verify"))
     assert "VERIFIED: award.json" in verdict and "Chess Open" in verdict and "Byron" not in verdict
     assert f"{int(index) + 1} entries, showing the last 2" in clerk.say("log", "--last", "2")
@@ -71,7 +71,7 @@ def test_a_lost_key_is_revoked_archived_and_replaced(clerk: NewUser, nodes: Node
     assert lost["written_since"] == 0
     revoke = advised(lost["steps"][0]["type"].replace("DIR", str(clerk.directory)), "staff revoke")
     assert f"its entries from {lost['suspect_from']} on are marked suspect" in clerk.say(*revoke)
-    assert "author.revoked: Make a new key" in clerk.say(*AWARD, "title=Chess Open", code=4)
+    assert "author.revoked: Create a new key" in clerk.say(*AWARD, "title=Chess Open", code=4)
 
     archive = Path(clerk.ask("staff", "lost", "--set-aside")["set_aside"])
     assert (archive / "staff.key").exists()

@@ -27,7 +27,7 @@ def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeC
     assert "Class 7а" in text and "First day in the class 1 Dec 2026" in text
     assert ZLATA not in names(computer)
     text = office.press("Sign")
-    assert "Recorded. Now make the family's slip" in text
+    assert "The child is enrolled. Now make the family's slip" in text
     [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
     assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
     kinds = {record.kind for record in computer.entries()[-1].records}

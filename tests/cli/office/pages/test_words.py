@@ -117,4 +117,4 @@ def test_pages_and_commands_find_a_pupil_by_a_name_without_its_accent(clerk: Cle
     assert len(clerk.ask("pupils", "garcia")["pupils"]) == 2
     assert "García Nadia, 7а" in clerk.type("portfolio", "Nadia").output
     assert "García Luis, 7б" in clerk.type("portfolio", "luis", "garcia").output
-    assert "fits several pupils: 7а-003 (García Nadia" in clerk.type("portfolio", "garcia", code=2).output
+    assert "matches several pupils: 7а-003 (García Nadia" in clerk.type("portfolio", "garcia", code=2).output

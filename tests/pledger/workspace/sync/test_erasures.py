@@ -119,7 +119,11 @@ def test_the_office_says_that_an_erasure_was_done_but_not_on_the_nodes_word(
     clerk: Clerk, clock: MovedClock
 ) -> None:
     def erased(office: OfficeClient) -> list[bool]:
-        return ["erased" in office.html for name in (ALENA, TIHON) if open_pupil(office, name)]
+        return [
+            "The copies on this computer" in office.text
+            for name in (ALENA, TIHON)
+            if open_pupil(office, name)
+        ]
 
     slips_of(clerk, "7a-01")[0].open().ask("erase", MARKS)
     clock.later(DAYS_TO_ERASE)
