@@ -81,7 +81,7 @@ COMMANDS = [pupils_command, kinds_command]
 
 def _state_text(pupil: Pupil) -> str:
     if pupil.alias_of:
-        return say("this pupil was enrolled twice: use the main local id, {local_id}", pupil.alias_of)
+        return say("this pupil was enrolled twice: use the main number, {local_id}", pupil.alias_of)
     if pupil.left:
         return say("left: {left}", pupil.left)
     return say("the family allows only records required by law") if pupil.is_declined else ""

@@ -132,7 +132,7 @@ def test_a_row_that_the_program_loses_stops_the_signing(
 @pytest.mark.parametrize(
     ("option", "why"),
     [
-        ("colour=red", "no field colour"),
+        ("colour=red", "no import field named colour"),
         ("term:B=q9", "choose one of"),
         ("header=40", "no values in that row or column"),
         ("column:A=hours", "no such field"),

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from ledger import crypto
-from ledger.errors import Conflict, LedgerError, Malformed, StoreError, VerificationError
+from ledger.errors import Conflict, LedgerError, Malformed, StoreError, VerificationError, WrongPassphrase
 from pledger.base import keyfile
 from pledger.base.keyfile import Cost, read_key_file, read_passphrase, read_public_keys, write_key_file
 
@@ -82,7 +82,7 @@ def test_no_secret_stands_in_the_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize("wrong", ["верная лошадь, батаре", PASSPHRASE + " ", PASSPHRASE.upper(), "x"])
 def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None:
     write(tmp_path / "node.keys")
-    with pytest.raises(VerificationError, match="passphrase does not unlock"):
+    with pytest.raises(WrongPassphrase, match="passphrase does not unlock"):
         read_key_file(tmp_path / "node.keys", wrong)
 
 
@@ -94,9 +94,9 @@ def test_a_wrong_passphrase_from_the_environment_names_its_variable(
 ) -> None:
     write_key_file(tmp_path / "node.keys", "district", {use: bytes(32)}, PASSPHRASE, os.urandom, cost=CHEAP)
     monkeypatch.setenv(variable, "a wrong passphrase")
-    with pytest.raises(VerificationError, match=rf"{variable} does not unlock .*node\.keys$"):
+    with pytest.raises(WrongPassphrase, match=rf"{variable} does not unlock .*node\.keys$"):
         read_key_file(tmp_path / "node.keys", "a wrong passphrase")
-    with pytest.raises(VerificationError, match=r"^(?!.*PLEDGER_)"):
+    with pytest.raises(WrongPassphrase, match=r"^(?!.*PLEDGER_)"):
         read_key_file(tmp_path / "node.keys", "a typed passphrase")
 
 
@@ -208,7 +208,7 @@ def test_a_forger_who_mends_the_check_is_found_out(tmp_path: Path) -> None:
             locked[40] ^= 1
             value["locked"] = base64.b64encode(bytes(locked)).decode()
         rewrite(path, value)
-        with pytest.raises(VerificationError):
+        with pytest.raises((VerificationError, WrongPassphrase)):
             read_key_file(path, PASSPHRASE)
 
 

@@ -18,7 +18,7 @@ from tests.support.staff_workspace import PASSPHRASE
 def missing(office: OfficeClient) -> int:
     """Return how many families of class 7а lack a slip, as the button says."""
     office.get("classes")
-    return next((int(text.split()[-1]) for text in office.buttons if text.startswith("7а:")), 0)
+    return next((int(text.split()[-1].strip("()")) for text in office.buttons if text.startswith("7а:")), 0)
 
 
 def test_slips_are_printed_once_and_forgotten(computer: Computer, office: OfficeClient) -> None:
