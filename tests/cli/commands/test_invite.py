@@ -60,6 +60,7 @@ def test_on_one_machine_a_clerk_a_second_and_a_third_agency_join(
     join, admit = printed(founder, "staff")
     code = follow(founder, join, {"SCHOOL": "school-7", "FOLDER": "head"})
     follow(founder, admit, {"CODE": code}, "yes")
+    at_rest(nodes)  # a workspace reads the published log
     assert len(founder.ask("staff", "list")["staff"]) == 2
 
     second, known = NewUser(founder.home), dict[str, object](NAME="sport", FOLDER="sport")
