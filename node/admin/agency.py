@@ -23,7 +23,7 @@ from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import keyfile, system
-from pledger.base.files import create_file, format_toml, make_folder, read_file
+from pledger.base.files import create_file, format_toml, is_present, make_folder, read_file
 from pledger.base.keyfile import ROOT, write_key_file
 from pledger.client.networks import Network
 from pledger.errors import Usage
@@ -96,7 +96,7 @@ def plan_agency(
     check_name(agency, "agency")
     check_name(ledger, "ledger")
     check_title(title)
-    if (directory / FILE_NAME).exists():
+    if is_present(directory / FILE_NAME):
         raise Usage("{directory} already contains an agency: choose another --dir", directory)
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
@@ -120,7 +120,7 @@ def plan_agency(
 
 def check_new_key_file(path: Path) -> None:
     """Raise `Usage` unless a key can be written to ``path``, which the operator has named."""
-    if path.exists() or not path.parent.is_dir():
+    if is_present(path) or not path.parent.is_dir():
         raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 

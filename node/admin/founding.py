@@ -22,6 +22,7 @@ from node.admin.setup import ChosenPassphrases
 from node.admin.temporary_node import temporary_node
 from node.directory.config import Config, parse_config
 from node.directory.rosters import load_rosters
+from pledger.base.files import is_present
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import DirectorySource
 from pledger.errors import Usage
@@ -99,7 +100,7 @@ def open_first_workspace(
         unit=clerk.scope.unit,
         has_own_node=True,
     )
-    if (clerk.home / KEY_FILE).exists():
+    if is_present(clerk.home / KEY_FILE):
         workspace = open_workspace(clerk.home)
         if (workspace.settings.ledger_id, workspace.settings.unit) != (settings.ledger_id, settings.unit):
             raise Usage("{home} already contains a staff key: choose another folder", clerk.home).with_advice(
@@ -123,7 +124,7 @@ def open_first_workspace(
 
 def _is_running(config: Config) -> bool:
     """Return whether a node of this ledger answers at the agency's address."""
-    if config.data.exists():
+    if is_present(config.data):
         with contextlib.suppress(Unreachable), HttpClient(config.url, LOOK_TIMEOUT_S) as client:
             ledger_id = client.run(fetch_json("/v1/status")).get("ledger_id")
             return ledger_id == load_rosters(config)[0][0].hash.hex()

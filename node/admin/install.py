@@ -24,7 +24,15 @@ from node.directory.stored_passphrase import stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE
 from node.service.notes import BackupNote
 from pledger.base import system
-from pledger.base.files import PUBLIC_MODE, copy_file, create_file, disk_errors, make_folder, replace_file
+from pledger.base.files import (
+    PUBLIC_MODE,
+    copy_file,
+    create_file,
+    disk_errors,
+    is_present,
+    make_folder,
+    replace_file,
+)
 from pledger.base.keyfile import check_new_passphrase, read_key_file
 from pledger.errors import Usage
 
@@ -201,13 +209,13 @@ def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Install
     old = path.with_name(f"{path.name}.old")
 
     def write() -> None:
-        if keep_old and path.exists():
+        if keep_old and is_present(path):
             copy_file(path, old)
         make_folder(path.parent, mode=0o755)
         replace_file(path, text.encode(), mode=PUBLIC_MODE)
 
     with disk_errors(path):
-        if not path.exists():
+        if not is_present(path):
             return [InstallStep(f"write {path}", write)]
         if path.read_bytes() == text.encode():
             return []
@@ -243,7 +251,7 @@ def _link_steps(link: Path, target: Path) -> Iterator[InstallStep]:
         with disk_errors(link):
             link.symlink_to(target)
 
-    if not (link.is_symlink() or link.exists()):
+    if not (link.is_symlink() or is_present(link)):
         yield InstallStep(f"link {link} to {target}", make)
 
 
@@ -253,7 +261,7 @@ def _user_steps(server: ServerPlan) -> Iterator[InstallStep]:
     def add() -> None:
         make_folder(server.root / "etc", mode=0o755)
         for name in ("passwd", "group"):
-            if not (path := server.root / "etc" / name).exists():
+            if not is_present(path := server.root / "etc" / name):
                 replace_file(path, b"", mode=PUBLIC_MODE)
         below = () if server.is_real else ("--prefix", str(server.root))
         options = ("--system", "--user-group", "--home-dir", f"/{HOME}", "--shell", "/usr/sbin/nologin")
@@ -267,7 +275,7 @@ def _user_ids(server: ServerPlan) -> tuple[int, int] | None:
     """Return the uid and gid of the service's user, or None if the user does not exist."""
     path = server.root / "etc/passwd"
     with disk_errors(path):
-        lines = path.read_text("utf-8").splitlines() if path.exists() else []
+        lines = path.read_text("utf-8").splitlines() if is_present(path) else []
     users = (line.split(":") for line in lines)
     return next(((int(user[2]), int(user[3])) for user in users if user[0] == USER), None)
 
@@ -293,10 +301,10 @@ def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
 def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[InstallStep]:
     """Yield the step that stores the passphrase. It has to open the node's keys, if there are any."""
     path, key_file = server.passphrase_file, server.directory / NODE_KEY_FILE
-    if path.exists():
+    if is_present(path):
         return
     passphrase = ask_passphrase()
-    if key_file.exists():
+    if is_present(key_file):
         read_key_file(key_file, passphrase)
     else:
         check_new_passphrase(passphrase)

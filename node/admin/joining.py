@@ -25,7 +25,7 @@ from node.admin.setup import ChosenPassphrases
 from node.directory.config import Config
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import check_for_agency
-from pledger.base.files import remove_files
+from pledger.base.files import is_present, remove_files
 from pledger.client.http_client import HttpClient
 from pledger.client.networks import is_on_loopback
 from pledger.dossier.sources import HttpSource
@@ -189,7 +189,7 @@ def open_log(config: Config, ledger: InvitedLedger, root: RootKey, now: datetime
     """Store the rosters of an admitted agency, and sign the opening of its log."""
     check_recovery_handover(ledger.rosters[:-1], ledger.rosters[-1])
     versions = [(roster, ledger.files.signatures(roster.version)) for roster in ledger.rosters]
-    is_new = not (config.directory / OPENING_FILE).exists()
+    is_new = not is_present(config.directory / OPENING_FILE)
     apply_install(InstallPlan(config=config, versions=versions, is_new=is_new), root, {}, now)
     remove_files(config.directory / REQUEST_FILE)
     setup.finish(config.directory)

@@ -24,7 +24,7 @@ from node.directory.rosters import ROSTER_DIRECTORY
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase, stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile, system
-from pledger.base.files import make_folder, read_file, remove_files, replace_file
+from pledger.base.files import is_present, make_folder, read_file, remove_files, replace_file
 from pledger.base.keyfile import RECOVERY, check_new_passphrase, read_public_keys, write_key_file
 from pledger.errors import Usage
 from pledger.i18n import say
@@ -82,7 +82,7 @@ def read_unfinished(directory: Path) -> Unfinished | None:
 
 def is_begun(directory: Path) -> bool:
     """Return whether a directory already holds an agency. If so, the keys there are never replaced."""
-    return (directory / FILE_NAME).exists()
+    return is_present(directory / FILE_NAME)
 
 
 def offline_key_file(directory: Path, keys_to: Path | None, use: str, name: str) -> Path:
@@ -95,7 +95,7 @@ def check_place(directory: Path, key_files: Sequence[Path]) -> None:
     """Raise `Usage` unless a new agency can be set up without overwriting or deleting anybody's keys."""
     leftovers = _leftovers(directory)
     for path in (*key_files, *(directory / name for name in (*_MADE_FILES, "data"))):
-        if path.exists() and path.resolve() not in leftovers:
+        if is_present(path) and path.resolve() not in leftovers:
             raise Usage("{path} exists already and is not overwritten: choose another folder", path)
     for path in key_files:
         if path.parent != directory / "keys" and not path.parent.is_dir():
@@ -184,7 +184,7 @@ def _store_new_passphrase(directory: Path) -> str:
 def _leftovers(directory: Path) -> set[Path]:
     """Return the files of an attempt that failed before the directory became an agency."""
     unfinished = read_unfinished(directory)
-    if unfinished is None or is_begun(directory) or (directory / "data").exists():
+    if unfinished is None or is_begun(directory) or is_present(directory / "data"):
         return set()
     offline = {Path(name) for name, key in unfinished.offline_keys.items() if _is_file_of(Path(name), key)}
     return offline | {(directory / name).resolve() for name in _MADE_FILES}

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ledger.errors import Conflict, StoreError
 from ledger.governance.roster import Roster
-from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.files import PUBLIC_MODE, is_present, read_file, replace_file
 
 LIST_BYTES_MAX = 1024 * 1024
 """Longest list: some 7,000 drafts."""
@@ -52,7 +52,7 @@ def note_draft(lists: Sequence[Path], key: bytes, draft: Roster, *, may_overrule
 
 
 def _read_lines(path: Path) -> list[str]:
-    if not path.exists():
+    if not is_present(path):
         return []
     return read_file(path, bytes_max=LIST_BYTES_MAX).decode("ascii", "replace").splitlines()
 

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from node.store.database import Damaged, Database
-from pledger.base.files import disk_errors, open_to_append, sync_folders
+from pledger.base.files import disk_errors, is_present, open_to_append, sync_folders
 
 TABLES = (
     "CREATE TABLE erasures_followed (id INTEGER PRIMARY KEY CHECK (id = 1), position INTEGER NOT NULL, "
@@ -68,7 +68,7 @@ class ErasureJournal:
     def size(self) -> int:
         """Length of the journal in bytes. Each erasure makes it longer."""
         with disk_errors(self._path):
-            return self._path.stat().st_size if self._path.exists() else 0
+            return self._path.stat().st_size if is_present(self._path) else 0
 
     def add(self, records: Iterable[bytes], data_keys: Iterable[int], *, is_misfiled: bool = False) -> None:
         """Note records and data keys that the caller is about to destroy.
@@ -96,7 +96,7 @@ class ErasureJournal:
 
     def _lines(self) -> Iterator[bytes]:
         with disk_errors(self._path):
-            if self._path.exists():
+            if is_present(self._path):
                 with self._path.open("rb") as file:
                     yield from file
 
@@ -142,7 +142,7 @@ class ErasureJournal:
 
     def _read(self, start: int, count: int = -1) -> bytes:
         with disk_errors(self._path):
-            if not self._path.exists():
+            if not is_present(self._path):
                 return b""
             with self._path.open("rb") as file:
                 file.seek(start)

@@ -27,7 +27,7 @@ from ledger.codec import Hash, ListForm
 from ledger.crypto import KEY_BYTES, NONCE_BYTES
 from ledger.errors import LaterVersion, Malformed, VerificationError
 from node.store.database import Damaged
-from pledger.base.files import create_file, disk_errors, read_file, staged
+from pledger.base.files import create_file, disk_errors, is_present, read_file, staged
 
 RENEWED_AFTER_DAYS = 15
 """Days from the first erasure under a wrapping key until the next wrapping key. A copy of the databases that
@@ -89,7 +89,7 @@ class WrappingKeys:
     def load(self) -> None:
         """Read the key file, if present; raise `Damaged` if decryption fails."""
         with disk_errors(self.path):
-            if self.path.exists():
+            if is_present(self.path):
                 self._keys = self._read(self.path)
 
     def _read(self, path: Path) -> tuple[WrappingKey, ...]:

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 from ledger.errors import StoreError
 from node.store.database import Damaged
-from pledger.base.files import disk_errors, read_file, replace_file
+from pledger.base.files import disk_errors, is_present, read_file, replace_file
 
 LAST_BACKUP_FILE = "last.backup"
 """A `BackupNote` in ``data``. The date of the file is the time of the backup."""
@@ -100,7 +100,7 @@ def last_backup_s(data: Path) -> int:
     """Return the time of a node's last good backup (seconds since 1970), or 0 if there was none."""
     path = data / LAST_BACKUP_FILE
     with disk_errors(path):
-        return int(path.stat().st_mtime) if path.exists() else 0
+        return int(path.stat().st_mtime) if is_present(path) else 0
 
 
 def _with_checksum(text: bytes) -> bytes:

@@ -68,6 +68,20 @@ def disk_errors(path: Path) -> Iterator[None]:
         raise StoreError("{path}: {reason}; {advice}", path, reason, advice) from error
 
 
+def is_present(path: Path) -> bool:
+    """Return whether a file or folder exists; raise `OSError` if that cannot be found out.
+
+    Since Python 3.14 ``Path.exists`` takes a file that this user may not reach for a missing one.
+    """
+    try:
+        path.stat()
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            raise
+        return False
+    return True
+
+
 def create_file(path: Path, data: bytes) -> None:
     """Write a new file, which is safe on disk on return.
 
