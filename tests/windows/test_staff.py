@@ -97,7 +97,7 @@ def test_a_workspace_is_locked_until_its_holder_dies(windows: Windows, url: str)
 import os, pathlib, sys
 from pledger.workspace.store.folder import lock_home
 
-with lock_home(pathlib.Path(".pledger")):
+with lock_home(pathlib.Path(".pledger"), timeout_s=0):
     open("locked", "w").close()
     sys.stdin.read()
     os._exit(9)
