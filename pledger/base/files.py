@@ -71,7 +71,7 @@ def disk_errors(path: Path) -> Iterator[None]:
 def is_present(path: Path) -> bool:
     """Return whether a file or folder exists; raise `OSError` if that cannot be found out.
 
-    Since Python 3.14 ``Path.exists`` takes a file that this user may not reach for a missing one.
+    Since Python 3.14, Path.exists() takes a file that this user may not reach for a missing one.
     """
     try:
         path.stat()
