@@ -127,8 +127,8 @@ def test_a_read_decrypts_no_look_at_another_pupil(
     school.leave()
     assert all(school.reads("clerk", BORIS[2]) for _ in range(5)) and school.reads("clerk", MARK)
     office.later(hours=1)
-    restart(office)
     with mock.patch.object(access_log, "parse_record", wraps=access_log.parse_record) as parse:
+        restart(office)
         assert len(parent.see()["looks"]) == 1
     assert BORIS[2].pseudonym not in b"".join(call.args[0] for call in parse.call_args_list)
 

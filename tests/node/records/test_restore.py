@@ -11,12 +11,15 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from ledger.days import day_of
 from ledger.origin import Place
 from ledger.records.erasure import ErasureProof
+from ledger.records.paper import CONFIRM
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from node.record_store.losses import Loss
+from node.records.erasure_proofs import ErasureProofs
 from node.records.paper import DAYS_TO_RESEND
 from pledger.protocol.signed_request import OfStaff, ask_erasure_proofs, ask_news
 from pledger.workspace.sync.node_recovery import ask_slips
@@ -304,3 +307,20 @@ def test_a_record_of_the_wrong_child_is_destroyed_again_at_once(story: Story, pa
     assert story.mark_state == "held"
     send_proof(story.office.clerk, proof)
     assert story.mark_state == "erased"
+
+
+def test_no_proof_destroys_the_record_that_a_pupil_has_left(story: Story, parent: Parent) -> None:
+    """The node refuses this confirmation, so two colleagues put it into a proof of their own."""
+    leaving = record(
+        "transfer", number=6, from_org="school-1", exit_type="transferred", date=str(day_of(DAY))
+    )
+    withdrawal = record("transfer", number=7, supersedes=leaving.hash, reason_code="misfiled")
+    story.school.enter(leaving, number=6)
+    story.school.enter(withdrawal, number=7)
+    story.back_up(0)
+    deputy = story.office.deputy
+    confirmed = deputy.sign(OfStaff(name=CONFIRM, arguments={"request": withdrawal.hash}))
+    story.restore(1)
+    proofs = ErasureProofs(access=story.school.node.records.requests.access)
+    send_proof(deputy, proofs._proof(PUPIL, [withdrawal], (confirmed.raw, confirmed.signature)))
+    assert story.school.node.stores.bodies.state(leaving.hash) == "held"
