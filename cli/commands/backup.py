@@ -58,6 +58,7 @@ from node.admin.store_copy import copy_stores
 from node.directory.config import FILE_NAME, load_config
 from node.directory.rosters import has_left, load_rosters
 from node.service.folder import check_root_meets_no_link
+from pledger.base.files import is_folder, is_present
 from pledger.errors import Usage
 
 
@@ -91,7 +92,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
     """
     check_root_meets_no_link(directory)
     config, time = load_config(directory), now()
-    if not folder.is_dir():
+    if not is_folder(folder):
         raise Usage("{folder} is not a folder: is the disk for backups mounted?", folder)
     passphrase = node_passphrase(directory, passphrase_file)
     target = folder / f"{config.agency}-{time:%Y-%m-%d-%H%M%S}{SUFFIX}"
@@ -193,7 +194,7 @@ def restore_node(
         restoring.from_backup(file, keys, root)
     elif root is None:
         raise Usage("give a backup, or the root key with --root-key")
-    elif (directory / FILE_NAME).exists():
+    elif is_present(directory / FILE_NAME):
         restoring.with_new_keys(root)
     elif url is None or ledger_id is None:
         raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)

@@ -47,7 +47,7 @@ from ledger.schema.vocabulary import About
 from node.admin.founding import end_of_school_year
 from pledger import Workspace
 from pledger.base import keyfile, system
-from pledger.base.files import create_file, open_to_append
+from pledger.base.files import create_file, is_present, open_to_append
 from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
 from pledger.client.http_client import HttpClient
 from pledger.errors import Usage
@@ -303,7 +303,7 @@ class DemoRun:
 def demo(directory: Path | None, keep_running: bool, country_name: str | None) -> None:
     """Run a demonstration: create a ledger of three agencies, fill it with records, and verify it offline."""
     target = (directory or Path(tempfile.mkdtemp(prefix="pledger-demo-"))).absolute()
-    if target.exists() and any(target.iterdir()):
+    if is_present(target) and any(target.iterdir()):
         raise Usage("{target} is not empty: give a new directory", target)
     target.mkdir(parents=True, exist_ok=True)
     create_file(target / "passphrase", f"demo-{secrets.token_hex(4)}\n".encode())  # short: people type it
@@ -607,7 +607,7 @@ def _open_office(run: DemoRun) -> str:
     """Start the browser pages of the district's clerk as a process. Return their single-use address."""
     home = run.directory / "district-clerk"
     run.start("office", "office", "--no-browser", "--home", str(home))
-    run.wait("the office", (home / FILE).exists)
+    run.wait("the office", lambda: is_present(home / FILE))
     return address_in(home / FILE)
 
 

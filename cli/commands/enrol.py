@@ -17,7 +17,7 @@ from cli.terminal.own_node import await_own_node
 from cli.terminal.prompts import ask_to_override, with_session
 from cli.terminal.results import answer_of
 from ledger.schema.record_types import school_year
-from pledger.base.files import hash_file
+from pledger.base.files import hash_file, is_present
 from pledger.drafts.cells import clean
 from pledger.drafts.values import value_of
 from pledger.errors import Undone, Usage
@@ -303,7 +303,7 @@ def _notice(
     if named not in (None, MODEL):
         return ShownNotice(text_hash=hash_file(Path(named)), shown_on=day), Path(named)
     model, home = _model_notice(session, offline=offline), session.workspace.home
-    if named is None and not model.path_in(home).exists():
+    if named is None and not is_present(model.path_in(home)):
         output.remark_parts("", *model.text.splitlines(), "")
     return model.keep(home, day), model.path_in(home)
 

@@ -25,6 +25,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import take_passphrase, warn_of_cloud
 from ledger.errors import Conflict
+from pledger.base.files import is_present
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.invitation import parse_invitation
@@ -103,7 +104,7 @@ def join(
             "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
             "the holder of the recovery key (--recovery)"
         )
-    is_unfinished = (typed["directory"] / REQUEST_FILE).exists()
+    is_unfinished = is_present(typed["directory"] / REQUEST_FILE)
     if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
         return
@@ -129,7 +130,7 @@ def _join_as_staff(
     typed: str, school: str | None, issuer: str | None, home: Path, passphrase_file: Path | None
 ) -> None:
     """Create or reconnect the workspace, and request rights unless its key already has a grant."""
-    is_new = not (home / KEY_FILE).exists()
+    is_new = not is_present(home / KEY_FILE)
     what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
     passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))
     if is_new:

@@ -20,7 +20,7 @@ from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
-from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.files import PUBLIC_MODE, is_file, is_present, read_file, replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
@@ -78,7 +78,7 @@ def wait(
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
     replace_file(target, place.receipt, mode=PUBLIC_MODE)
-    if place.is_certified and (home / DATABASE_FILE).exists():
+    if place.is_certified and is_present(home / DATABASE_FILE):
         note_certified(home)
     output.show(_receipt_value(place, entry_id, target), *_receipt_lines(place, roster, target))
     if not place.is_certified and len(roster.agencies) > 1:
@@ -101,7 +101,7 @@ def _entry_id(entry: str, home: Path) -> bytes:
     """Return the entry id that the argument names: by a receipt file, a whole id, or the first digits of an
     id."""
     path = Path(entry)
-    if path.is_file():
+    if is_file(path):
         leaf = parse_proof(read_file(path, bytes_max=PROOF_BYTES_MAX)).extra
         if leaf is None:
             raise Usage("the receipt {path} does not identify its entry: specify the entry id instead", path)

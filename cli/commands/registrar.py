@@ -399,7 +399,8 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
     index = sent.index()
     output.show(
         {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
-        say("{line}; entry at index {index}", line, index),
+        line,
+        say("this is entry {index} in the agency's log", index),
     )
     warn_of_ending_rights(agency.path, now().date())
 

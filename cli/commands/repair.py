@@ -51,7 +51,7 @@ from cli.terminal.options import (
 from cli.terminal.prompts import check_wanted
 from ledger.days import hour_text
 from ledger.entry import Entry
-from ledger.governance.events import REASONS
+from ledger.governance.events import REASONS, card_in
 from ledger.rules import RULES
 from node.admin.cards import read_entry_file
 from node.admin.copies import check_only_copy
@@ -72,17 +72,16 @@ from node.admin.eras import (
     install_opening,
     opening_parts,
     plan_era,
-    planned_card,
     preview_era,
     sign_opening,
 )
 from node.admin.file_checks import CARD_SECRETS
 from node.admin.keys import ROTATED, check_root_key
 from node.directory.config import FILE_NAME, Config, load_config
-from node.directory.opening_file import ERA_FILE, card_of
+from node.directory.opening_file import ERA_FILE
 from node.reconcile import repair
 from node.service.folder import NODE_KEY_FILE, ROOT_KEY_FILE
-from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.files import PUBLIC_MODE, is_file, read_file, replace_file
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 
@@ -207,7 +206,7 @@ def plan(
         draft = apply_era(planned, passphrase_for(planned.rotation, config.directory, passphrase_file))
         replace_file(target, draft, mode=PUBLIC_MODE)
         next_era = planned.era
-    registrars = [key.hex() for key in planned_card(next_era).registrar_keys]
+    registrars = [key.hex() for key in card_in(next_era.plan.bodies).registrar_keys]
     output.show(
         next_era.value | {"draft": None if target is None else str(target), "registrars": registrars},
         *_describe_plan(next_era),
@@ -236,7 +235,7 @@ def sign(
     """Sign a new era's drafted opening entry with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
     entry = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
-    check_registrars(card_of(entry), registrars)
+    check_registrars(card_in(entry.bodies), registrars)
     write_entry_file(target, entry)
     output.show(
         {"entry": str(target), **_opening_value(entry)},
@@ -317,7 +316,7 @@ def _repair(
     if not yes:
         output.remark_parts(*preview)
     stored = config.directory / ROOT_KEY_FILE
-    key_file = secrets.root_key or (stored if stored.is_file() else ask_root_key_file())
+    key_file = secrets.root_key or (stored if is_file(stored) else ask_root_key_file())
     if key_file is None:
         raise Usage(
             "a new era needs the root key: add --root-key FILE. If the key must stay off this machine, "
@@ -469,5 +468,5 @@ def _next_steps(directory: Path, target: Path | None, next_era: repair.PlannedEr
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
         f"  next, where the root key is kept: pledger repair sign {target} --root-key root.key -o era.entry "
-        f"{registrar_options(planned_card(next_era))}",
+        f"{registrar_options(card_in(next_era.plan.bodies))}",
     ]

@@ -24,6 +24,7 @@ from cli.terminal.status_section import (
 )
 from cli.terminal.steps import next_steps, step_lines, steps_value
 from ledger.errors import LedgerError
+from pledger.base.files import is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say
@@ -51,12 +52,12 @@ def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
 
     Exit code 0: healthy; 3: something needs attention.
     """
-    has_workspace = (home / KEY_FILE).exists()
+    has_workspace = is_present(home / KEY_FILE)
     found = dict[str, _Found]()
     if has_workspace:
         passphrase = read_passphrase(os.environ, passphrase_file)
         found["workspace"] = (say("Staff workspace {path}", home), *_workspace_status(home, passphrase))
-    if directory.exists() or is_typed("directory"):
+    if is_present(directory) or is_typed("directory"):
         from cli.terminal.agency_status import agency_status
 
         examined = agency_status(directory, passphrase_file, has_workspace=has_workspace)

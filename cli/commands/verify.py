@@ -33,7 +33,7 @@ from ledger.sentence import Sentence, joined
 from ledger.verify.findings import Findings, findings_of
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.report import Level, Report, problem_report
-from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.files import PUBLIC_MODE, is_file, read_file, replace_file
 from pledger.base.keyfile import is_key_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import is_address, open_source
@@ -185,7 +185,7 @@ def _verify_single(
     if other is None and not (is_saved(data) or is_evidence(data)):
         _show_verdict(target, _verify_proof(data, trust.ledger_id, keys, level), trust)
         return
-    if trust.invitation is not None and not (Path(keys) / "node.toml").is_file():
+    if trust.invitation is not None and not is_file(Path(keys) / "node.toml"):
         trust.rosters_at(keys)
     output.remark(*trust.limits())
     if is_evidence(data) and other is None:
@@ -335,7 +335,7 @@ def _record_table(shown: Mapping[str, Any]) -> Table:
 
 def _first_bytes(path: Path) -> bytes:
     """Return the first bytes of a file; empty bytes if there is no file."""
-    if not path.is_file():
+    if not is_file(path):
         return b""
     with path.open("rb") as stream:
         return stream.read(BEGINNING_BYTES)
@@ -344,7 +344,7 @@ def _first_bytes(path: Path) -> bytes:
 def _is_policy(path: Path) -> bool:
     """Return whether a file can be a list of trusted log keys (tlog-policy): small, and no ZIP archive."""
     head = _first_bytes(path)
-    return path.is_file() and not head.startswith(b"PK") and path.stat().st_size <= POLICY_BYTES_MAX
+    return is_file(path) and not head.startswith(b"PK") and path.stat().st_size <= POLICY_BYTES_MAX
 
 
 COMMANDS = [verify]

@@ -6,14 +6,13 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from ipaddress import ip_network
 from pathlib import Path
 from random import Random
 
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now
+from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now, parse_networks
 from cli.terminal.trust import own_invitation
 from ledger.log.layout import Source
 from ledger.sentence import Sentence
@@ -72,7 +71,7 @@ def watch(
         invitation = own_invitation(home, Sentence("give an invitation after the folder"))
     else:
         invitation = parse_invitation(text)
-    run = partial(_run_round, folder, invitation, _networks(networks), 24 * silent_days)
+    run = partial(_run_round, folder, invitation, parse_networks(networks), 24 * silent_days)
     found = run()
     value = {
         "entries": found.entries,
@@ -92,13 +91,6 @@ def watch(
     output.finish(
         output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
     )
-
-
-def _networks(texts: Sequence[str]) -> list[Network]:
-    try:
-        return [ip_network(text) for text in texts]
-    except ValueError:
-        raise Usage("--network takes a network such as 10.0.0.0/8") from None
 
 
 def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int) -> Round:

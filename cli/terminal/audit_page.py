@@ -18,7 +18,7 @@ from ledger.verify.agency import AgencyVerifier
 from ledger.verify.findings import findings_of
 from ledger.verify.log import LogVerifier
 from ledger.verify.report import Report
-from pledger.base.files import hash_file
+from pledger.base.files import hash_file, is_file
 from pledger.base.version import VERSION
 from pledger.i18n import current, say, say_word, translated, translated_under
 from pledger.look.style import templates
@@ -96,7 +96,7 @@ def render_report(
         now=now,
         place=place,
         ledger=audit.rosters[0].ledger if audit.rosters else "",
-        file_hash=hash_file(Path(place)).hex() if Path(place).is_file() else "",
+        file_hash=hash_file(Path(place)).hex() if is_file(Path(place)) else "",
         report=report,
         findings=findings,
         meaning=[translated(LEDGER_VERIFIED)] if report.verdict == "verified" else list(meaning_of(findings)),

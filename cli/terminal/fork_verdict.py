@@ -11,6 +11,7 @@ from ledger.forks.evidence import Fork, SuspectKeys, accused_key, check_evidence
 from ledger.origin import Origin
 from ledger.verify.ledger import open_agencies
 from ledger.verify.rosters import read_checked_rosters
+from pledger.base.files import is_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import open_source
 
@@ -41,7 +42,7 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
 
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
-    if (Path(keys) / "node.toml").is_file():
+    if is_file(Path(keys) / "node.toml"):
         from node.admin.forks import stored_suspects
 
         return stored_suspects(Path(keys), ledger_id, origin)

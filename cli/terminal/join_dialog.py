@@ -32,6 +32,7 @@ from node.admin.agency import check_new_key_file
 from node.admin.joining import InvitedLedger
 from node.admin.keys import RootKey, make_recovery_key, read_recovery_key
 from node.directory.config import Config, load_config
+from pledger.base.files import is_present
 from pledger.base.keyfile import RECOVERY, read_passphrase
 from pledger.errors import Undone, Usage
 from pledger.i18n import say
@@ -91,7 +92,7 @@ def join_as_recovery_holder(
         say("the recovery key in {path}", path),
         is_root=True,
     )
-    if not path.exists():
+    if not is_present(path):
         check_new_key_file(path)
         make_recovery_key(path, take(is_new=True), read_passphrase(os.environ), options.directory)
     code = joining.offer_recovery_key(ledger, read_recovery_key(path, take()), now().date())

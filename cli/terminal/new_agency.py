@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from ipaddress import ip_network
 from pathlib import Path
 
 from cli.terminal import output
+from cli.terminal.options import parse_networks
 from ledger.errors import Malformed
 from ledger.governance.names import check_telephone
 from node.admin.agency import AgencyPlan, free_loopback_url, id_from, plan_agency
@@ -17,6 +17,7 @@ from node.directory.config import Config
 from node.directory.networks import closed_network
 from node.service.folder import SHEET_FILE
 from pledger.base import system
+from pledger.base.files import is_present
 from pledger.base.keyfile import ROOT, check_new_passphrase, read_passphrase
 from pledger.base.system import ROOT_PASSPHRASE_VARIABLE
 from pledger.client.networks import Network
@@ -103,17 +104,6 @@ def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str
     )
 
 
-def parse_networks(typed: Iterable[str]) -> list[Network]:
-    """Return the networks of the options ``--network``; raise `Usage` for any other text."""
-    networks = []
-    for text in typed:
-        try:
-            networks.append(ip_network(text))
-        except ValueError:
-            raise Usage("--network {text}: give a network such as 10.0.0.0/8", text) from None
-    return networks
-
-
 def ask_networks(
     own_url: str, urls: Iterable[str], known: Sequence[Network], *, may_decline: bool = False
 ) -> list[Network]:
@@ -157,7 +147,7 @@ def chosen_passphrases(options: AgencyOptions) -> ChosenPassphrases:
 
 def sheet_of(directory: Path) -> str | None:
     """Return the path of the sheet with an agency's passphrases; None if there is no sheet."""
-    return str(directory / SHEET_FILE) if (directory / SHEET_FILE).exists() else None
+    return str(directory / SHEET_FILE) if is_present(directory / SHEET_FILE) else None
 
 
 def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
@@ -165,7 +155,7 @@ def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
     if sheet := sheet_of(directory):
         yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
     for path in map(Path, key_files):
-        if path.exists() and system.is_on_one_disk(path, directory):
+        if is_present(path) and system.is_on_one_disk(path, directory):
             yield say("Before real use, move this key to a USB drive: {path}", path)
         else:
             yield say("Keep this key in a safe, in two copies: {path}", path)

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TypeAlias
 
+from pledger.base.files import is_present
 from pledger.i18n import say
 
 Step: TypeAlias = tuple[str, str]
@@ -24,7 +25,7 @@ def step_lines(heading: str, steps: Iterable[Step]) -> list[str]:
 
 def next_steps(home: Path) -> list[Step]:
     """Return the usual next steps, which depend on the files of the staff workspace."""
-    if not (home / "staff.key").exists():
+    if not is_present(home / "staff.key"):
         return [
             (say("See a demonstration"), "pledger demo"),
             (say("Staff: create your key, and work in the browser"), "pledger office"),
@@ -35,7 +36,7 @@ def next_steps(home: Path) -> list[Step]:
     from pledger.workspace.store.register import has_register
 
     office = (say("Work in the browser"), "pledger office")
-    if not (home / DATABASE_FILE).exists():
+    if not is_present(home / DATABASE_FILE):
         return [office, (say("Connect to your agency's node"), "pledger join INVITATION")]
     if not has_register(home / DATABASE_FILE):
         return [

@@ -26,7 +26,7 @@ from typing import Any, Literal, Protocol, TypeAlias
 from ledger import codec, crypto
 from ledger.entry import DOMAIN, parse_header, public_hash
 from ledger.errors import Malformed, VerificationError
-from ledger.governance.events import Card, parse_governance
+from ledger.governance.events import Card, card_in, parse_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import Leaf
 from ledger.origin import Origin, parse_origin
@@ -142,7 +142,7 @@ def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
 
 def prove_openings(one: Leaf, two: Leaf) -> bytes | None:
     """Build fork evidence from two first leaves of the same era that name different log keys, or None."""
-    cards = [_card_of(leaf) for leaf in (one, two)]
+    cards = [card_in(leaf.entry.bodies) for leaf in (one, two)]
     if cards[0].origin != cards[1].origin or cards[0].log_key == cards[1].log_key:
         return None
     return _encode_evidence([VERSION, "opening", *sorted(map(_opening_side, (one, two)))])
@@ -250,14 +250,6 @@ def _opening_side(leaf: Leaf) -> list[Any]:
     place = next(at for at, body in enumerate(leaf.entry.bodies) if isinstance(parse_governance(body), Card))
     path = prove_inclusion_in(hashes, place)
     return [leaf.header.raw, leaf.entry.signature, leaf.entry.bodies[place], place, path]
-
-
-def _card_of(leaf: Leaf) -> Card:
-    records = map(parse_governance, leaf.entry.bodies)
-    card = next((record for record in records if isinstance(record, Card)), None)
-    if card is None:
-        raise Malformed("the first entry of the era has no card")
-    return card
 
 
 def _encode_evidence(value: list[Any]) -> bytes:

@@ -23,7 +23,15 @@ from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import keyfile, system
-from pledger.base.files import create_file, format_toml, is_present, make_folder, read_file
+from pledger.base.files import (
+    create_file,
+    format_toml,
+    is_file,
+    is_folder,
+    is_present,
+    make_folder,
+    read_file,
+)
 from pledger.base.keyfile import ROOT, write_key_file
 from pledger.client.networks import Network
 from pledger.errors import Usage
@@ -120,7 +128,7 @@ def plan_agency(
 
 def check_new_key_file(path: Path) -> None:
     """Raise `Usage` unless a key can be written to ``path``, which the operator has named."""
-    if is_present(path) or not path.parent.is_dir():
+    if is_present(path) or not is_folder(path.parent):
         raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 
@@ -144,9 +152,7 @@ def free_loopback_url(directory: Path) -> str:
     stopped.
     """
     neighbours = (
-        path
-        for path in directory.parent.glob(f"*/{FILE_NAME}")
-        if path.is_file() and os.access(path, os.R_OK)
+        path for path in directory.parent.glob(f"*/{FILE_NAME}") if is_file(path) and os.access(path, os.R_OK)
     )
     settings = b"".join(path.read_bytes() for path in neighbours if path.parent != directory)
     for port in PORTS:

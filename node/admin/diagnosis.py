@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from ledger.entry import Entry
+from ledger.governance.events import card_in
 from ledger.sentence import Sentence, restore_sentence
 from node.admin.copies import own_status
 from node.admin.eras import FORK, EraDecision, opening_parts, preview_era
@@ -15,7 +16,7 @@ from node.admin.file_checks import CARD_SECRETS, file_findings, lacking_keys
 from node.admin.keys import ROTATED
 from node.admin.recovery import fetch_back, is_behind_others, is_forked_elsewhere
 from node.directory.config import Config
-from node.directory.opening_file import card_of, load_era_opening
+from node.directory.opening_file import load_era_opening
 from node.directory.running import running_process
 from node.service.agency_files import AgencyFiles
 from node.store import lease
@@ -105,7 +106,7 @@ def wait_for_era(config: Config, opening: Entry) -> EraOutcome:
     end = time.monotonic() + OPENING_S
     while running_process(config.data) is not None:
         status = own_status(config) or {}
-        if status.get("origin") == card_of(opening).origin:
+        if status.get("origin") == card_in(opening.bodies).origin:
             return EraOutcome("open")
         if status.get("refused_opening") == opening.header.entry_id.hex():
             return EraOutcome("refused", restore_sentence(status["opening"], status["sentences"]))

@@ -29,6 +29,8 @@ from pledger.base.files import (
     copy_file,
     create_file,
     disk_errors,
+    is_file,
+    is_folder,
     is_present,
     make_folder,
     replace_file,
@@ -150,7 +152,7 @@ def installed_as(directory: Path) -> ServerPlan | None:
     if not folder.parent.match(HOME):
         return None
     server = ServerPlan(root=folder.parents[len(Path(HOME).parts)], agency=folder.name)
-    return server if (server.root / UNITS / "pledger@.service").is_file() else None
+    return server if is_file(server.root / UNITS / "pledger@.service") else None
 
 
 def newest_service_backup(directory: Path) -> BackupNote | None:
@@ -196,7 +198,7 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
         ),
         *_link_steps(server.root / "usr/local/bin/pledger", program),
     ]
-    if files and server.is_real and Path("/run/systemd/system").is_dir():
+    if files and server.is_real and is_folder(Path("/run/systemd/system")):
         files.append(InstallStep("reload the systemd units", partial(_run, "systemctl", "daemon-reload")))
     return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
 
@@ -292,7 +294,7 @@ def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
     ids = _user_ids(server)
     private = [server.root / parent / server.agency for parent in (HOME, BACKUPS, KEY_COPIES)]
     for path, mode in {server.root / HOME: 0o755, **dict.fromkeys(private, 0o700)}.items():
-        if not path.is_dir():
+        if not is_folder(path):
             yield InstallStep(f"make the folder {path}", partial(make, path, mode))
         elif system.is_root() and (ids is None or system.owner_of(path) != ids[0]):
             yield InstallStep(f"change the owner of {path} to {USER}", partial(make, path, mode))

@@ -17,7 +17,7 @@ from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
-from pledger.base.files import make_folder
+from pledger.base.files import is_file, make_folder
 from pledger.base.keyfile import (
     MASTER,
     RECOVERY,
@@ -52,7 +52,7 @@ class RootKey:
 
 def check_root_key_file(path: Path) -> None:
     """Raise `Usage` if a file is missing or has no root key. Needs no passphrase."""
-    if not path.is_file() or ROOT not in read_public_keys(path).keys:
+    if not is_file(path) or ROOT not in read_public_keys(path).keys:
         raise Usage("there is no root key in {path}: name the root key's file with --root-key", path)
 
 
@@ -112,7 +112,7 @@ def make_recovery_key(path: Path, passphrase: str, node_passphrase: str | None, 
 
 def _node_key_files(directory: Path) -> list[Path]:
     """Return the key files in an agency's directory that have the node's passphrase."""
-    return [path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if (path := directory / name).is_file()]
+    return [path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if is_file(path := directory / name)]
 
 
 def read_recovery_key(path: Path, passphrase: str) -> SigningKey:

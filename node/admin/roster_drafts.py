@@ -28,7 +28,7 @@ from ledger.records.retention import shortenings
 from ledger.schema.record_types import COUNTRIES, default_schema_json
 from node.admin.agency import PublicFile
 from node.directory.rosters import ROSTER_DIRECTORY
-from pledger.base.files import read_file
+from pledger.base.files import is_file, read_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.archive import eras_of
 from pledger.dossier.sources import HttpSource
@@ -170,7 +170,7 @@ def find_previous(roster: Roster, file: Path | None, directory: Path) -> Roster 
     if the roster does not follow the version that was found.
     """
     path = file or directory / ROSTER_DIRECTORY / f"{roster.version - 1}.json"
-    if file is None and not path.is_file():
+    if file is None and not is_file(path):
         return None
     previous = parse_roster(read_file(path, bytes_max=ROSTER_BYTES_MAX))
     check_chain(previous, roster, previous.agencies)
@@ -194,7 +194,7 @@ def read_record_schema(source: str) -> dict[str, Any]:
     if source in COUNTRIES:
         return default_schema_json(source)
     path = Path(source)
-    if not path.is_file():
+    if not is_file(path):
         raise Usage(
             "{source} is not a file. Give a file or one of: {countries}", source, ", ".join(COUNTRIES)
         )

@@ -24,7 +24,15 @@ from node.directory.rosters import ROSTER_DIRECTORY
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase, stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile, system
-from pledger.base.files import is_present, make_folder, read_file, remove_files, replace_file
+from pledger.base.files import (
+    is_file,
+    is_folder,
+    is_present,
+    make_folder,
+    read_file,
+    remove_files,
+    replace_file,
+)
 from pledger.base.keyfile import RECOVERY, check_new_passphrase, read_public_keys, write_key_file
 from pledger.errors import Usage
 from pledger.i18n import say
@@ -75,7 +83,7 @@ class NewKeys:
 def read_unfinished(directory: Path) -> Unfinished | None:
     """Return what an unfinished ``init`` or ``join`` has noted in a directory; None if there is none."""
     path = directory / SETUP_FILE
-    if not path.is_file():
+    if not is_file(path):
         return None
     return codec.load_json(Unfinished, read_file(path, bytes_max=SETUP_BYTES_MAX), path)
 
@@ -98,7 +106,7 @@ def check_place(directory: Path, key_files: Sequence[Path]) -> None:
         if is_present(path) and path.resolve() not in leftovers:
             raise Usage("{path} exists already and is not overwritten: choose another folder", path)
     for path in key_files:
-        if path.parent != directory / "keys" and not path.parent.is_dir():
+        if path.parent != directory / "keys" and not is_folder(path.parent):
             raise Usage("{path} must be a new file in an existing folder: is the USB drive mounted?", path)
 
 
@@ -192,7 +200,7 @@ def _leftovers(directory: Path) -> set[Path]:
 
 def _is_file_of(path: Path, key: bytes) -> bool:
     """Return whether a file has this public key, or is empty. A different USB drive may be mounted by now."""
-    if path.is_file():
+    if is_file(path):
         with suppress(Malformed):
             return path.stat().st_size == 0 or key in read_public_keys(path).keys.values()
     return False

@@ -21,7 +21,7 @@ from ledger.governance.roster import (
     voters,
 )
 from ledger.tlog import note
-from pledger.base.files import PUBLIC_MODE, make_folder, read_file, replace_files
+from pledger.base.files import PUBLIC_MODE, is_file, make_folder, read_file, replace_files
 
 DRAFT_FILE = "votes/draft.json"
 VOTES_FILE = "votes/draft.note"
@@ -77,7 +77,7 @@ def signed_lines(before: Roster, raw: bytes) -> tuple[str, dict[str, str]]:
 def load_ballot(directory: Path, rosters: Sequence[Roster]) -> Ballot | None:
     """Return the ballot in an agency's directory; None unless it has votes for the version after
     ``rosters``."""
-    if not (directory / DRAFT_FILE).is_file() or not (directory / VOTES_FILE).is_file():
+    if not is_file(directory / DRAFT_FILE) or not is_file(directory / VOTES_FILE):
         return None
     draft = parse_roster(read_file(directory / DRAFT_FILE, bytes_max=ROSTER_BYTES_MAX))
     if draft.prev != rosters[-1].hash:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from ledger.entry import Entry
 from ledger.errors import Malformed, StoreError
-from ledger.governance.events import Card, parse_governance
+from ledger.governance.events import card_in
 from ledger.origin import Origin, parse_origin
-from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, replace_file
+from pledger.base.files import PUBLIC_MODE, disk_errors, is_file, read_file, replace_file
 from pledger.protocol.entries import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 
 OPENING_FILE = "opening.entry"
@@ -43,10 +43,10 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     """
     path = directory / ERA_FILE
     with disk_errors(path):
-        if not path.is_file():
+        if not is_file(path):
             return None
     entry = parse_entry_file(read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX), path.name)
-    named = parse_origin(card_of(entry).origin)
+    named = parse_origin(card_in(entry.bodies).origin)
     if (named.ledger, named.agency) != (origin.ledger, origin.agency):
         raise Malformed(
             "{path}: this is the first entry of the log {named}, but this node belongs to {agency}",
@@ -62,7 +62,7 @@ def save_era_opening(directory: Path, entry: Entry, *, ignores_copy: bool = Fals
 
     On return the file is safe on disk.
     """
-    card_of(entry)
+    card_in(entry.bodies)
     if ignores_copy:
         replace_file(directory / OVERRIDE_FILE, entry.header.entry_id.hex().encode())
     replace_file(directory / ERA_FILE, format_entry_file(entry))
@@ -72,13 +72,4 @@ def is_copy_ignored(directory: Path, opening: Entry) -> bool:
     """Return whether the holder of the root key wants this era opened although another copy answers."""
     path, wanted = directory / OVERRIDE_FILE, opening.header.entry_id.hex().encode()
     with disk_errors(path):
-        return path.is_file() and read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX) == wanted
-
-
-def card_of(opening: Entry) -> Card:
-    """Return the agency's card (public keys) from a log's first entry; raise `Malformed` without a card."""
-    for body in opening.bodies:
-        record = parse_governance(body)
-        if isinstance(record, Card):
-            return record
-    raise Malformed("the first entry of an era must contain the agency's card")
+        return is_file(path) and read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX) == wanted

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ledger.errors import StoreError
 from pledger.base import jsonlog, system
-from pledger.base.files import disk_errors, open_to_append
+from pledger.base.files import disk_errors, is_file, open_to_append
 
 RUNNING_FILE = "running.lock"
 _ID_BYTES_MAX = 64
@@ -42,7 +42,7 @@ def running_process(data: Path) -> str | None:
     """Return the id of the node's process that runs on the folder ``data``; None if no node runs on it."""
     path = data / RUNNING_FILE
     with disk_errors(path):
-        if not path.is_file():
+        if not is_file(path):
             return None
         with path.open("rb") as file, system.held(file) as is_free:
             return None if is_free else file.read(_ID_BYTES_MAX).decode(errors="replace")

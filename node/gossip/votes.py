@@ -18,7 +18,7 @@ from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import Backoff, loop_time
 from pledger.base import jsonlog
 from pledger.base.failures import Unforeseen, contained
-from pledger.base.files import disk_errors
+from pledger.base.files import disk_errors, is_file
 from pledger.protocol.environment import Environment
 from pledger.protocol.join_request import fetch_votes
 
@@ -79,7 +79,7 @@ class VoteCollector:
         """Read the ballot from the directory if a command has written it since the last look."""
         path = self._config.directory / VOTES_FILE
         with disk_errors(path):
-            status = path.stat() if path.is_file() else None
+            status = path.stat() if is_file(path) else None
         stamp = status and (status.st_ino, status.st_mtime_ns)
         if stamp != self._file_stamp:
             self._ballot = load_ballot(self._config.directory, self._rosters)

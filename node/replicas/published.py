@@ -12,13 +12,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ledger.errors import Malformed, MissingData
+from ledger.governance.events import card_in
 from ledger.log.layout import WITNESSED_FILE, LogPath, RosterPath, parse_tree_path
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.note import format_vkey, parse_line, parse_note, verifier_of
 from ledger.tlog.tiles import TILE_WIDTH, Tile
-from node.directory.opening_file import card_of
 from node.replicas.certification import with_lines
 from node.store.evidence import EvidenceStore
 from node.store.logs import LogStore
@@ -145,7 +145,7 @@ class PublishedFiles:
         return self._store.tile(str(origin), tile.level, tile.index, tile.width, branch)
 
     def _vkey(self, origin: Origin, branch: str) -> bytes:
-        card = card_of(parse_leaf(self._store.leaf(str(origin), 0, branch)).entry)
+        card = card_in(parse_leaf(self._store.leaf(str(origin), 0, branch)).entry.bodies)
         return f"{format_vkey(verifier_of(str(origin), card.log_key))}\n".encode()
 
 

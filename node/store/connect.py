@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from ledger.errors import StoreError
 from node.store.database import Database, Schema
 from node.store.sqlite import SqliteDatabase
+from pledger.base.files import is_file
 
 if TYPE_CHECKING:
     from node.store.postgres import PostgresDatabase
@@ -43,7 +44,7 @@ def is_begun(place: Path | str) -> bool:
     Raise `StoreError` if the server does not answer.
     """
     if isinstance(place, Path):
-        return place.is_file()
+        return is_file(place)
     return load_postgres(place).is_begun(place)
 
 

@@ -22,6 +22,7 @@ import hashlib
 import os
 import re
 import shutil
+import stat
 import tomllib
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from pathlib import Path
@@ -71,15 +72,32 @@ def disk_errors(path: Path) -> Iterator[None]:
 def is_present(path: Path) -> bool:
     """Return whether a file or folder exists; raise `OSError` if that cannot be found out.
 
-    Since Python 3.14, Path.exists() takes a file that this user may not reach for a missing one.
+    Use this function, `is_file` and `is_folder` in place of the methods of `Path`. Since Python 3.14, those
+    take a file that this user may not reach for a missing one.
     """
+    return _mode_of(path) is not None
+
+
+def is_file(path: Path) -> bool:
+    """Return whether ``path`` leads to a regular file; raise `OSError` if that cannot be found out."""
+    return stat.S_ISREG(_mode_of(path) or 0)
+
+
+def is_folder(path: Path) -> bool:
+    """Return whether ``path`` leads to a folder; raise `OSError` if that cannot be found out."""
+    return stat.S_ISDIR(_mode_of(path) or 0)
+
+
+def _mode_of(path: Path) -> int | None:
+    """Return the file's type and permissions; None if it is missing, or if no file can have such a name."""
     try:
-        path.stat()
+        return path.stat().st_mode
+    except ValueError:  # the name contains a null character
+        return None
     except OSError as error:
-        if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
-            raise
-        return False
-    return True
+        if system.means_missing(error):
+            return None
+        raise
 
 
 def create_file(path: Path, data: bytes) -> None:
@@ -161,14 +179,14 @@ def staged(folder: Path, name: str) -> Iterator[Path]:
     folder is ``.NAME.new`` inside ``folder``, which may be a mount point. Leftovers of a killed process under
     this ``name`` are deleted first, so only one process at a time may use a name.
     """
-    stage, is_new = folder / f".{name}.new", not folder.exists()
+    stage, is_new = folder / f".{name}.new", not is_present(folder)
     make_folder(folder, mode=0o700)
     with disk_errors(stage), contextlib.suppress(FileNotFoundError):
         shutil.rmtree(stage)
     try:
         make_folder(stage, mode=0o700)
         yield stage
-        files = [path for path in sorted(stage.rglob("*")) if path.is_file()]
+        files = [path for path in sorted(stage.rglob("*")) if is_file(path)]
         move_files({path: folder / path.relative_to(stage) for path in files})
     finally:
         shutil.rmtree(stage, ignore_errors=True)
@@ -219,7 +237,7 @@ def open_to_append(path: Path) -> BinaryIO:
 
 def make_folder(path: Path, *, mode: int = 0o777) -> None:
     """Create a folder and its missing parent folders; raise `StoreError` if the disk fails."""
-    if path.is_dir():
+    if is_folder(path):
         return
     if path.parent != path:
         make_folder(path.parent)
@@ -233,7 +251,7 @@ def remove_files(*paths: Path) -> None:
 
     On return the deletion is safe on disk.
     """
-    existing = [path for path in paths if path.exists()]
+    existing = [path for path in paths if is_present(path)]
     for path in existing:
         with disk_errors(path):
             system.remove(path)
@@ -328,7 +346,7 @@ def _write(path: Path, data: bytes, mode: int) -> None:
 @contextlib.contextmanager
 def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
     """Yield a new file. When the block ends, sync the file and rename it to ``path``."""
-    if path.exists() and not path.is_file():
+    if is_present(path) and not is_file(path):
         raise StoreError("{path} is a folder, device or pipe, not a file: choose another name", path)
     scratch = path.with_name(f".{token_hex(16)}.new")
     descriptor = os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)  # exclusive: follows no link

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import errno
 import os
 import re
 import shlex
@@ -77,6 +78,8 @@ _RUSSIAN = 0x19
 _PLAIN = re.compile(r"[\w=.:/\\+-]+")
 _QUOTE = re.compile("(['\u2018-\u201b])")
 """All characters that PowerShell reads as a single quote."""
+_ERROR_NOT_READY = 21
+"""The error of the Windows API for a drive with no disk in it."""
 _JOB_EXTENDED_LIMITS, _JOB_LIMIT_PROCESS_MEMORY, _OWN_PROCESS = 9, 0x100, -1
 """Constants of the Windows API, and the handle that means the calling process."""
 
@@ -330,6 +333,15 @@ def cloud_folder_of(path: Path) -> Path | None:
 def is_mounted_read_only(folder: Path) -> bool:
     """Return whether the file system of ``folder`` is read-only. On Windows, always return False."""
     return sys.platform != "win32" and bool(os.statvfs(folder).f_flag & os.ST_RDONLY)
+
+
+def means_missing(error: OSError) -> bool:
+    """Return whether an error says that a path leads to nothing, and not that the user may not look there.
+
+    On Windows that includes an impossible name, such as "a?", and a drive with no disk in it.
+    """
+    is_drive_empty = getattr(error, "winerror", None) == _ERROR_NOT_READY
+    return is_drive_empty or error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL)
 
 
 def denied_advice() -> Sentence:

@@ -12,12 +12,12 @@ import weakref
 from errno import ELOOP, ENOENT, ENOTDIR
 from http import HTTPStatus
 from pathlib import Path
-from stat import S_ISREG
 from typing import TypeVar
 
 from ledger.errors import Malformed, MissingData
 from ledger.log.layout import BranchLister, Source, is_branch
 from ledger.origin import Origin
+from pledger.base.files import is_file, is_folder, is_present
 from pledger.client.http_client import HttpClient
 from pledger.dossier import archive
 from pledger.dossier.zip_reader import read_directory, read_member
@@ -41,7 +41,7 @@ class DirectorySource:
         """
         file = self._path / path
         try:
-            if not S_ISREG(file.stat().st_mode):  # since Python 3.14 `is_file` hides all errors
+            if not is_file(file):
                 return None
             if not file.resolve().is_relative_to(self._path.resolve()):
                 raise Malformed("{path} is a symbolic link that points outside the ledger's folder", path)
@@ -177,8 +177,8 @@ def branches_in(source: Source, origin: Origin) -> list[str]:
 
 def open_path(path: Path) -> Source:
     """Return the source for a directory or ZIP; raise `MissingData` if the path does not exist."""
-    if path.is_dir():
+    if is_folder(path):
         return DirectorySource(path)
-    if not path.exists():
+    if not is_present(path):
         raise MissingData("{path} does not exist: give a dossier (ZIP), a directory or a URL", path)
     return ZipSource(path)

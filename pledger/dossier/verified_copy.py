@@ -34,7 +34,7 @@ from ledger.verify.bookmark import Bookmark, bookmark_of, is_era_ended, state_at
 from ledger.verify.changes import LogCounts, audited_counts, counts_of
 from ledger.verify.ledger import audit
 from ledger.verify.since import permanent_entry_ids
-from pledger.base.files import make_folder, read_file, remove_files, replace_file
+from pledger.base.files import is_present, make_folder, read_file, remove_files, replace_file
 from pledger.base.version import VERSION
 from pledger.base.workers import verify_many
 from pledger.dossier.histories import PublishedBranch, read_branch, read_branches
@@ -93,7 +93,7 @@ class VerifiedCopy:
     def last(self) -> Verified | None:
         """Return the result of the last verification; None if there was none, or its file is damaged."""
         path = self._folder / VERIFIED_FILE
-        if path.exists():
+        if is_present(path):
             with suppress(Malformed):
                 return codec.load_json(Verified, read_file(path, bytes_max=FILE_BYTES_MAX), path)
         return None
@@ -202,7 +202,7 @@ class VerifiedCopy:
         """Replace an agency's entry ids, after updating the list of the ids that have disappeared."""
         path, listing = self._folder / ENTRIES / agency, self._folder / REMOVED / agency
         before, listed = (
-            read_file(file, bytes_max=FILE_BYTES_MAX) if file.exists() else b"" for file in (path, listing)
+            read_file(file, bytes_max=FILE_BYTES_MAX) if is_present(file) else b"" for file in (path, listing)
         )
         gone = set(listed.decode(errors="replace").split())
         if not ids.startswith(before):

@@ -33,7 +33,7 @@ from pathlib import Path
 
 from cli.office.web.answers import Answer, PageRequest
 from pledger.base import system
-from pledger.base.files import disk_errors, open_to_append, read_file, remove_files, replace_file
+from pledger.base.files import disk_errors, is_present, open_to_append, read_file, remove_files, replace_file
 
 HOST = "127.0.0.1"
 FILE = "office.json"
@@ -154,7 +154,7 @@ def lock_single_instance(home: Path) -> Iterator[str]:
                 remove_files(file)
                 yield ""
                 return
-        if file.exists() or time.monotonic() > end:
+        if is_present(file) or time.monotonic() > end:
             yield address_in(file)
             return
         time.sleep(RETRY_S)

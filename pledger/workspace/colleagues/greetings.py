@@ -27,7 +27,7 @@ from ledger.crypto import Sealed, SigningKey
 from ledger.days import day_number, day_of
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.sentence import Sentence
-from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, remove_files, replace_file
+from pledger.base.files import PUBLIC_MODE, disk_errors, is_file, read_file, remove_files, replace_file
 from pledger.news import News
 from pledger.protocol.check_code import format_code
 from pledger.protocol.join_request import JOIN_DAYS, JoinRequest, parse_join_request
@@ -152,7 +152,7 @@ def _path(folder: Path, code: str, greeter: bytes, suffix: str) -> Path:
 def _keep_in_folder(path: Path, data: bytes) -> None:
     """Write a file unless it is there and unchanged. The reader may be another user of this computer."""
     with disk_errors(path):
-        is_same_size = path.is_file() and path.stat().st_size == len(data)
+        is_same_size = is_file(path) and path.stat().st_size == len(data)
     if not (is_same_size and read_file(path, bytes_max=BYTES_MAX) == data):
         replace_file(path, data, mode=PUBLIC_MODE)
 
@@ -179,7 +179,7 @@ def find_answer(session: Session, folder: Path, greeting: Greeting) -> bytes | N
     """
     path = _path(folder, greeting.code, session.signer.public_key, _ANSWER)
     with disk_errors(path):
-        if day_number(session.now().date()) > greeting.last_day or not path.is_file():
+        if day_number(session.now().date()) > greeting.last_day or not is_file(path):
             return None
     try:
         data = read_file(path, bytes_max=BYTES_MAX)
@@ -205,7 +205,7 @@ def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeti
         if today <= greeting.last_day
     }
     with disk_errors(folder):
-        written = [path for path in folder.glob(f"*-{own_key.hex()[:16]}.*") if path.is_file()]
+        written = [path for path in folder.glob(f"*-{own_key.hex()[:16]}.*") if is_file(path)]
     own = (path for path in written if path.suffix in (_GREETING, _ANSWER))
     remove_files(*(path for path in own if path.with_suffix(_GREETING) not in wanted))
     for path, data in wanted.items():
@@ -240,7 +240,7 @@ def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collecti
 def _greeters(session: Session, folder: Path, code: str) -> Iterator[bytes]:
     """Yield the key of each valid greeting for a code, and report the invalid files."""
     with disk_errors(folder):
-        paths = sorted(path for path in folder.glob(f"{_prefix(code)}-*{_GREETING}") if path.is_file())
+        paths = sorted(path for path in folder.glob(f"{_prefix(code)}-*{_GREETING}") if is_file(path))
     for path in paths:
         try:
             data = read_file(path, bytes_max=BYTES_MAX)
@@ -258,6 +258,6 @@ def leave_answer(folder: Path, own: OwnCode) -> None:
     """Keep the answer to a colleague's offer in the shared folder for as long as the offer is there."""
     path = _path(folder, own.code, own.greeter, _GREETING)
     with disk_errors(path):
-        is_awaited = bool(own.greeter) and path.is_file()
+        is_awaited = bool(own.greeter) and is_file(path)
     if is_awaited:
         _keep_in_folder(path.with_suffix(_ANSWER), own.answer)

@@ -25,7 +25,7 @@ from ledger.log.layout import Progress, Source
 from ledger.log.leaf import own_violations, parse_leaf
 from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
-from pledger.base.files import replace_file
+from pledger.base.files import is_present, replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
@@ -190,7 +190,7 @@ def invitation_for(workspace: WorkspaceFolder, typed: str) -> Invitation:
                 workspace.home,
             ).with_advice("workspace.other_folder")
         return invitation
-    if not workspace.database_path.exists():
+    if not is_present(workspace.database_path):
         raise Usage(
             "the workspace {home} has no roster, so an address is not enough: enter the full invitation "
             "from the agency",

@@ -20,6 +20,16 @@ def victim(tmp_path: Path) -> Path:
     return path
 
 
+def test_only_a_path_that_leads_to_nothing_counts_as_missing(victim: Path, tmp_path: Path) -> None:
+    questions = (files.is_present, files.is_file, files.is_folder)
+    assert [ask(victim) for ask in questions] == [True, True, False]
+    assert [ask(tmp_path) for ask in questions] == [True, False, True]
+    for ask in questions:
+        assert not any(map(ask, (tmp_path / "missing", victim / "below", tmp_path / "a\0b")))
+        with pytest.raises(OSError, match="too long"):
+            ask(tmp_path / ("a" * 1000))
+
+
 def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
     path = tmp_path / "out"
     path.symlink_to(victim)
