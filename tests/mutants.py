@@ -28,6 +28,8 @@ from pathlib import Path
 ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
 """The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
+BASELINE_LIMIT_S = 1800
+"""The time limit for the first run, which has the tests of all mutants and no mutant."""
 SEEDS = 20
 """How many seeds are tried on a mutant that no test catches; they take some minutes."""
 LIST = Path(__file__).with_name("safety_checks.txt")
@@ -120,13 +122,13 @@ def mutated(tree: Path, mutant: Mutant) -> Iterator[None]:
         _write(path, text)
 
 
-def run_tests(tree: Path, tests: Sequence[str], *options: str) -> tuple[str, str]:
+def run_tests(tree: Path, tests: Sequence[str], *options: str, limit_s: int = LIMIT_S) -> tuple[str, str]:
     """Run tests in a copy; return the first failed test and any other trouble, each "" if there is none."""
     words = [sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--tb=short", *options]
     try:
-        done = _run([*words, *tests], tree)
+        done = _run([*words, *tests], tree, limit_s)
     except subprocess.TimeoutExpired:
-        return "", f"no end within {LIMIT_S} s"
+        return "", f"no end within {limit_s} s"
     failed = _FAILED.search(done.stdout)
     if done.returncode == 0:
         return "", ""
@@ -171,7 +173,7 @@ def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
             copy_tree(Path(base) / str(number))
             trees.put(Path(base) / str(number))
         tests = sorted({test for mutant in mutants for test in mutant.tests})
-        failed, trouble = run_tests(Path(base) / "0", tests, "-n", str(jobs))
+        failed, trouble = run_tests(Path(base) / "0", tests, "-n", str(jobs), limit_s=BASELINE_LIMIT_S)
         if failed or trouble:
             raise SystemExit(f"the tests fail with every check in place: {failed or trouble}")
 
@@ -219,13 +221,13 @@ def main(names: Sequence[str]) -> int:
     return 1 if survived else 0
 
 
-def _run(words: Sequence[str], tree: Path) -> subprocess.CompletedProcess[str]:
+def _run(words: Sequence[str], tree: Path, limit_s: int = LIMIT_S) -> subprocess.CompletedProcess[str]:
     environment = os.environ | {
         "PYTHONPATH": str(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),
     }
     return subprocess.run(
-        words, cwd=tree, env=environment, capture_output=True, text=True, timeout=LIMIT_S, check=False
+        words, cwd=tree, env=environment, capture_output=True, text=True, timeout=limit_s, check=False
     )
 
 
