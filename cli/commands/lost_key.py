@@ -54,7 +54,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     own_key = workspace.public_key()
     lost = key or own_key
     if set_aside and lost != own_key:
-        raise Usage("{home} does not contain the lost key, so it was not archived", home)
+        raise Usage("{home} was not archived, because its key is not the one that you reported as lost", home)
     written = _find_entries_of(workspace, lost, since) if since else None
     suspect = f"{written.start.era}:{written.start.index}" if written else ""
     unsent = count_unsent(workspace.database_path) if lost == own_key else None

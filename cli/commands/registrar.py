@@ -370,7 +370,7 @@ def _advise_widening(
 def revoke_command(
     key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
 ) -> None:
-    """Revoke the staff KEY. Its earlier records stay valid; a revoked key is never granted again."""
+    """Revoke the staff KEY. Its earlier records stay valid; a revoked key can never get rights again."""
     from node.admin.grants import open_agency, revoke_key
 
     agency = open_agency(agency_dir, url)

@@ -91,7 +91,7 @@ WITHOUT_OWN_LEDGER = Sentence("give an invitation, or a dossier and --ledger wit
     "--since",
     type=click.Path(exists=True),
     metavar="OLD",
-    help="An earlier dossier or folder. Verify that every log only appended to it, and list what was added.",
+    help="An earlier dossier or folder. Verify that the logs have only grown since, and list what was added.",
 )
 @click.option(
     "--witnesses",

@@ -145,7 +145,7 @@ _BY_CODE: Mapping[str, Advice] = {
         page_text=Sentence("Your rights do not cover these records."),
         page_todo=Sentence(
             "Ask a colleague who has the necessary rights to import the list, or ask the registrar to "
-            "extend your rights."
+            "give you these rights."
         ),
         is_worth_again=True,
     ),

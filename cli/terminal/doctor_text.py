@@ -177,7 +177,7 @@ DOCTOR_DO = {
         "this node needs no change. Ask the operators of those agencies to run pledger node doctor"
     ),
     "held": Sentence("wait a moment, then: pledger node doctor --dir {dir}"),
-    "file": Sentence("check the disk, then: {mend}"),
+    "file": Sentence("check the disk, then: {restore_file}"),
     "damaged": Sentence("check the disk, then restore the node: {restore}"),
     "spare": Sentence("check the disk, and delete the file: {command}"),
     "root_key": Sentence(
@@ -217,7 +217,7 @@ def finding_value(finding: HealthFinding, directory: Path, examined: Examination
         stop=commands.stop,
         restart=commands.restart,
         restore=restore,
-        mend=commands.while_stopped(finding.command),
+        restore_file=commands.while_stopped(finding.command),
         moved=commands.while_stopped(f"pledger node moved --dir {commands.folder}"),
         back_up=commands.backup(backups, keys),
     )

@@ -153,7 +153,7 @@ def sheet_of(directory: Path) -> str | None:
 def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
     """Yield instructions for the operator about the sheet of passphrases and the offline keys."""
     if sheet := sheet_of(directory):
-        yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
+        yield say("Print the sheet with the passphrases, then delete the file: {path}", sheet)
     for path in map(Path, key_files):
         if is_present(path) and system.is_on_one_disk(path, directory):
             yield say("Before real use, move this key to a USB drive: {path}", path)

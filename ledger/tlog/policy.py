@@ -59,7 +59,7 @@ def parse_policy(text: str) -> Policy:
             if words:
                 reader.add_line(words)
         except Malformed as error:
-            raise Malformed("policy line {number}: {problem}", number, error) from None
+            raise Malformed("witness policy line {number}: {problem}", number, error) from None
     if reader.quorum is None:
         raise Malformed("the witness policy has no quorum line")
     return Policy(
@@ -148,7 +148,9 @@ class _PolicyParser:
     def _take_members(self, members: list[str]) -> None:
         for member in members:
             if member not in self._free:
-                raise Malformed("{member} is not defined, or is already a member of a group", member)
+                raise Malformed(
+                    "the witness or group {member} is not defined, or is already in a group", member
+                )
             self._free.remove(member)
 
 

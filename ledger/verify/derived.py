@@ -27,7 +27,10 @@ class DerivedFiles:
     """
 
     def __init__(self, source: Source, vkey: LogPath, partials: Iterable[Tile]) -> None:
-        """Prepare to check the branch whose key file is ``vkey``, and its partial tiles and bundles."""
+        """Prepare to check the files of one history of a log.
+
+        ``vkey`` is the path of its public key, and ``partials`` are its tiles that are not full yet.
+        """
         self._source = source
         self._vkey = vkey
         self._builder = TileBuilder()

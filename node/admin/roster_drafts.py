@@ -238,8 +238,9 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
 def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> LogEnd:
     """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
 
-    The agencies that sign the roster compare this end with their copies. The log continues with an era after
-    all eras that the node has seen, and the eras between do not count.
+    The agencies that sign the roster compare this end with their copies. Nothing that the agency has
+    written after this end counts. If it stays with a new root key, it continues in an era with an unused
+    number.
     """
     with HttpClient(place.url) as client:
         newest = eras_of(HttpSource(client), first, versions)[-1].era

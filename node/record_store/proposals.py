@@ -148,7 +148,10 @@ class ProposalStore:
         return bool(rows)
 
     def desk_of(self, school: bytes, loss: bytes) -> bytes:
-        """Return the key that receives a school's proposals, if it was set since this data loss; else b""."""
+        """Return the key of the clerk who receives the achievements that families propose, or b"".
+
+        ``loss`` is the id of the node's last data loss, such as a restore. A key set before it is ignored.
+        """
         rows = self._table("desk").find("school = ?", self._school_tag(school), skips_erased=True)
         return next((key for (key, since), _ in rows if since == loss), b"")
 

@@ -63,13 +63,14 @@ class ErasureProofs:
 
     def answer(self, asked: Envelope, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
         """Return the erasure proofs for the pupils whose pseudonyms are concatenated in ``joined``."""
-        scopes, proofs, told = self.access.admission().scopes_of(author), list[ErasureProof](), list[Record]()
+        scopes = self.access.admission().scopes_of(author)
+        proofs, disclosed = list[ErasureProof](), list[Record]()
         for pseudonym in _pseudonyms_in(joined):
             for reason in self._reasons_for(pseudonym, scopes):
                 records = self._records(reason.records)
                 proofs.append(self._proof(pseudonym, records, reason.confirmation))
-                told += records
-        self.access.note_confirmed(asked, author, told, hour)
+                disclosed += records
+        self.access.note_confirmed(asked, author, disclosed, hour)
         return {"proofs": [codec.dump(proof) for proof in proofs]}
 
     def erased_groups(self, author: Author, joined: bytes, hour: int) -> dict[str, Any]:

@@ -358,7 +358,7 @@ def is_consent_of_slip(act: Record) -> bool:
 
 
 _LEAVING_STAYS = Sentence(
-    "there is nothing to confirm: the record that the pupil left is already withdrawn and hidden from the "
+    "there is nothing to confirm: the pupil's leaving record is already withdrawn and hidden from the "
     "family. Such a record is never destroyed, because it protects a child who has moved away"
 )
 _NOT_LIVE = Sentence("the record that this request refers to has been corrected or withdrawn, or is unknown")

@@ -51,7 +51,7 @@ def verify_many(batch: Sequence[crypto.SignedMessage]) -> list[bool]:
 
 
 def judge_soon(leaves: Sequence[bytes]) -> Judge:
-    """Start checking the leaves of a bundle in a thread; return a function that waits for the result."""
+    """Start checking a batch of log leaves in a thread; return a function that waits for the result."""
     return _threads().submit(judge_plain_leaves, leaves).result
 
 

@@ -102,7 +102,8 @@ def test_a_node_s_refusal_is_read_in_russian() -> None:
     i18n.use("ru")
     for text in (heard.detail, heard.violations[0].detail):
         assert (
-            translated(text) == "семья отказалась от необязательных записей, а contest_award закон не требует"
+            translated(text)
+            == "семья отказалась от необязательных записей, а вносить contest_award закон не требует"
         )
 
 

@@ -95,8 +95,10 @@ def hold_edited_rows(
 
 
 def _latest_version(history: History, draft: Draft, origin: str) -> Record | None:
-    """Return the live version of the pupil's record whose hash starts with ``origin``, if this computer has
-    it."""
+    """Return the newest version of the record from which a row was exported; None if this computer lacks it.
+
+    ``origin`` is the start of that record's hash.
+    """
     for held in history.of_pupil(draft.pseudonym) if origin else ():
         if held.record.hash.hex().startswith(origin) and held.record.kind == draft.kind:
             return history.newest(held.record)

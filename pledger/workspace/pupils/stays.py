@@ -18,7 +18,9 @@ def join_stays(session: Session, earlier: Pupil, later: Pupil) -> None:
     """Note that a pupil who has left came back as ``later``; raise `Usage` if that cannot be."""
     pupils = session.register.pupils
     if earlier not in joinable_stays(pupils, later):
-        raise Usage("choose a pupil who had left before {name} was enrolled", later.name)
+        raise Usage(
+            "to link two enrolments, choose a pupil who had left before {name} was enrolled", later.name
+        )
     _store(session, earlier, later.pseudonym)
 
 

@@ -44,7 +44,7 @@ class Reported:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HiddenRecords:
-    """The records that are hidden at present, by hash."""
+    """The hashes of the records that this computer hides from staff, because they may have to be erased."""
 
     requested: frozenset[bytes] = frozenset()
     """Records that a parent has asked to erase, and that the node still has."""
