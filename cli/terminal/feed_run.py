@@ -65,7 +65,7 @@ def read_source(options: ImportOptions, name: str, last_day: datetime.date | Non
 def run_and_report(
     session: Session, source: FeedSource, options: ImportOptions, confirmed: int | None
 ) -> None:
-    """Run the feed, print the report, and end the command."""
+    """Run an automatic import (a feed), print the report, and end the command."""
     source, dry_run = replace(source, form=parse_answers(session, options.assignments, ())), options.dry_run
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]
