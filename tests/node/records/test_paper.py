@@ -242,15 +242,25 @@ def test_no_parents_old_form_destroys_the_records_of_a_pupil_of_age(
     assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
 
 
+@pytest.mark.parametrize("is_father_first", [True, False])
 def test_a_request_that_was_carried_out_in_part_still_waits_for_the_rest(
-    office: OfficeStaff, school: School
+    office: OfficeStaff, school: School, monkeypatch: pytest.MonkeyPatch, is_father_first: bool
 ) -> None:
-    """The father asks for marks and certificates, the mother only for marks. Later her slip is ended."""
+    """The father asks for marks and certificates, the mother only for marks. Later her slip is ended.
+
+    A node takes requests in the order of their hashes, which are random, so the test sets each order in turn.
+    """
     certificate = record("certificate", number=80, **CERTIFICATE, date="2026-09-02")
     school.take(school.agency.entry([certificate], number=80))
     mother, father = two_parents(school)
     father.ask("erase", kinds=["certificate", "subject_result"], period="")
     office.later(1)
+    journal = school.node.records.requests.access.journal
+    due = journal.erasures_due
+    [fathers] = due(NOW_MS // MS_PER_DAY + 8)
+    monkeypatch.setattr(
+        journal, "erasures_due", lambda day: sorted(due(day), key=fathers.__eq__, reverse=is_father_first)
+    )
     mother.ask("erase", **ERASE["arguments"])
     for days in (2, 8):
         office.later(days)
