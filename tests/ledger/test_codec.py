@@ -187,7 +187,7 @@ def test_a_list_that_only_claims_to_be_long_takes_no_memory(opening: bytes) -> N
     """A list is allocated when its length is read, so three bytes could reserve thirty thousand."""
     tracemalloc.start()
     with pytest.raises(Malformed):
-        decode(opening * 300)
+        decode(opening * 300 + bytes(codec.ITEMS_MAX))  # msgpack itself refuses more items than bytes
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert peak < 2_000_000
