@@ -29,7 +29,7 @@ ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
 """The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
 BASELINE_LIMIT_S = 1800
-"""The time limit for the first run, which has the tests of all mutants and no mutant."""
+"""The time limit for the first run, in which every test in the list must pass on the unchanged code."""
 SEEDS = 20
 """How many seeds are tried on a mutant that no test catches; they take some minutes."""
 LIST = Path(__file__).with_name("safety_checks.txt")

@@ -239,8 +239,8 @@ def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery
     """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
 
     The agencies that sign the roster compare this end with their copies. Nothing that the agency has
-    written after this end counts. If it stays with a new root key, it continues in an era with an unused
-    number.
+    written after this end counts. An agency that only replaces its root key continues in a new era, whose
+    number is higher than any that the node has seen.
     """
     with HttpClient(place.url) as client:
         newest = eras_of(HttpSource(client), first, versions)[-1].era
