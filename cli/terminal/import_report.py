@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 
 from cli.terminal.answer import Part, Table
@@ -92,14 +92,14 @@ def _meaning_text(said: Mapping[str, str]) -> str:
     )
 
 
-def left_out_lines(account: Account) -> Iterator[str]:
+def left_out_lines(account: Account, format_reason: Callable[[str], str] = translated) -> Iterator[str]:
     """Yield a line for each reason for skipping rows or cells, with the rows or cells that it affects."""
     for table in account.tables:
         where = f"{table.file}: " if len(account.tables) > 1 else ""
         for why, rows in table.left_out.items():
-            yield f"{where}{say('row {row}', _ranges(rows))}: {translated(why)}"
+            yield f"{where}{say('row {row}', _ranges(rows))}: {format_reason(why)}"
         for why, cells in table.cells_left_out.items():
-            yield f"{where}{', '.join(cells)}: {translated(why)}"
+            yield f"{where}{', '.join(cells)}: {format_reason(why)}"
 
 
 def value_lines(preview: Preview) -> Iterator[str]:

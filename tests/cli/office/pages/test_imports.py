@@ -89,6 +89,7 @@ def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
 ) -> None:
     text = read(office, "Сказкина Алёна;5\nНебывалов Тихон;7\nВыдумкина Варвара;4\nТридевятов Иван;5\n")
     assert "✗ 7" in text and "one of 2, 3, 4, 5" in text
+    assert "row 3: '7' is not valid" in text and "ru5" not in text
     assert "Not everything in the file was signed." in office.press("Sign 3 marks")
     assert computer.marks("term", "value") == [
         ("5b-09", "q1", "5"),
