@@ -238,7 +238,7 @@ class DemoRun:
             status = self.status(agency)
             return bool(status["size"] and status["is_sequencing"])
 
-        self.wait(f"the nodes of {', '.join(agencies)}", lambda: all(map(takes_entries, agencies)))
+        self.wait(lambda: all(map(takes_entries, agencies)))
 
     def passphrase(self) -> str:
         """Return the passphrase of all clerks."""
@@ -258,7 +258,7 @@ class DemoRun:
                     "the node of {agency} has stopped unexpectedly: {lines}", name, " / ".join(lines[-3:])
                 )
 
-    def wait(self, what: str, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
+    def wait(self, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
         """Wait until ``is_done`` returns true. Raises `StoreError` after ``timeout_s``, or if a process
         ends."""
         deadline = time.monotonic() + timeout_s
@@ -269,7 +269,9 @@ class DemoRun:
                     return
             if time.monotonic() > deadline:
                 raise StoreError(
-                    "waited {seconds} s for {what}: see {directory}/*.log", timeout_s, what, self.directory
+                    "the next step of the demonstration did not finish in {seconds} s: see {directory}/*.log",
+                    timeout_s,
+                    self.directory,
                 )
             time.sleep(POLL_S)
 
@@ -358,7 +360,7 @@ def _demonstrate(run: DemoRun, *, keep_running: bool, is_attended: bool) -> None
     if keep_running:
         if is_attended:  # in a thread, because a browser may block until it is closed
             threading.Thread(target=show_in_browser, args=[portfolio["url"]], daemon=True).start()
-        run.wait("Ctrl-C", lambda: False, timeout_s=math.inf)
+        run.wait(lambda: False, timeout_s=math.inf)
 
 
 def _free_urls() -> list[str]:
@@ -468,7 +470,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
             ends <= {(log["origin"], log["certified_size"]) for log in node["logs"]} for node in nodes
         )
 
-    run.wait("the copies and their cosignatures", is_certified)
+    run.wait(is_certified)
     run.tell("every node has copied all three logs, and a quorum has cosigned every entry")
     return sizes
 
@@ -501,7 +503,7 @@ def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
         forks = [log["fork"] for log in run.status(agency)["logs"] if log["fork"]]
         return any(fork["is_proven"] and fork["branches"] for fork in forks)
 
-    run.wait("evidence at each node", lambda: all(map(has_evidence, AGENCIES)))
+    run.wait(lambda: all(map(has_evidence, AGENCIES)))
     exported = run.pledger(f"repair export {RESTORED} --url {run.urls['district']} -o {RESTORED}.fork")
     evidence = exported["bytes"]
     run.tell(
@@ -607,7 +609,7 @@ def _open_office(run: DemoRun) -> str:
     """Start the browser pages of the district's clerk as a process. Return their single-use address."""
     home = run.directory / "district-clerk"
     run.start("office", "office", "--no-browser", "--home", str(home))
-    run.wait("the office", lambda: is_present(home / FILE))
+    run.wait(lambda: is_present(home / FILE))
     return address_in(home / FILE)
 
 
