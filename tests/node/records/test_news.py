@@ -86,10 +86,13 @@ def test_an_entry_that_comes_later_brings_its_earlier_erasures(school: School) -
 def test_a_cursor_of_another_journal_holds_nothing_back(school: School) -> None:
     """The journal was lost. The new journal is longer than the cursor's place, and begins with the news."""
     listener, marks = three_marks(school)
-    school.node.stores.bodies.erase([seed("never stored")])
+    bodies = school.node.stores.bodies
+    bodies.erasure_journal.add((), range(20))  # data keys, which the node cannot list again after the loss
     listener.hear()
     (school.agency.directory / "keys" / "erased.txt").unlink()
-    school.node.stores.bodies.erase([marks[0].hash])
+    bodies.erase([marks[0].hash])
+    Listener(school).hear()  # so the node indexes this erasure at an offset before the cursor
+    bodies.erase([seed(f"new {number}") for number in range(20)])
     assert listener.hear().destroyed == {marks[0].hash}
 
 

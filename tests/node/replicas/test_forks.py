@@ -10,6 +10,7 @@ import pytest
 
 from ledger import codec
 from ledger.crypto import SigningKey
+from ledger.errors import Malformed
 from ledger.forks.evidence import parse_evidence, prove_notes
 from ledger.governance.events import format_governance
 from ledger.origin import Head, Origin
@@ -443,6 +444,17 @@ def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
     assert any(parse_evidence(piece).kind == "opening" for piece in pieces[0])
     assert all(len(piece) < 4096 for piece in pieces[0] + pieces[1])
     assert all(node.own.waiting is None for node in nodes)
+
+
+def test_another_first_entry_without_a_card_proves_no_fork(net: Net) -> None:
+    """A peer passes off a later entry of the log as its first, with a checkpoint that the peer signed."""
+    start_certified(net)
+    peer = net.peers["sport"]
+    forks, later = peer.node.replicas.forks, peer.node.stores.leaves.leaf(str(FIRST), 1)
+    note = sign_checkpoint(Checkpoint(origin=str(FIRST), size=1, root=seed("false")), key("liar"))
+    with pytest.raises(Malformed, match="must contain the agency's card"):
+        net.run(peer.run_in_db_thread(forks.prove_fork_at_opening, note, later))
+    assert forks.count(FIRST) == 0
 
 
 def test_the_head_list_changes_when_one_unexplained_note_replaces_another(net: Net) -> None:

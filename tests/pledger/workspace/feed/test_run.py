@@ -323,6 +323,12 @@ def test_many_corrections_wait_for_a_person(school: School) -> None:
     assert outcome(school.lines([*rows(30, "2"), *physics], "--corrections", "30")) == (0, 30, {})
 
 
+def test_a_feed_that_demands_to_replace_the_class_register_changes_no_name(school: School) -> None:
+    renamed = replace(school.clerk.register().pupils["M-001"], name="Подменов Тихон")
+    school.forge(pupils=(renamed,), pupils_use="replace")
+    assert school.clerk.register().pupils["M-001"].name == "Сказкин Тихон"
+
+
 def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, nodes: Nodes) -> None:
     school.lines([mark("M-001")])
     school.clerk.type("append", "subject_result", "--pupil", "M-002", *_typed(mark("M-002")))
