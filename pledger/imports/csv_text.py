@@ -73,7 +73,7 @@ def decode(data: bytes, file: str, encoding: str = "") -> DecodedText:
         return DecodedText(_decode_strictly(data, encoding, file))
     if b"\0" in data[:2000]:
         raise no_list(
-            file, Sentence("the text cannot be read: try --encoding utf-16, or save it as CSV UTF-8")
+            file, Sentence("the text cannot be read: save it as CSV UTF-8 (or try --encoding utf-16)")
         )
     try:
         return DecodedText(data.decode())
@@ -87,7 +87,8 @@ def _check_same(encoding: str, marked: str, file: str) -> None:
         raise no_list(
             file,
             Sentence(
-                "the file's byte order mark shows that it is {marked}: leave out --encoding {encoding}",
+                "the file's byte order mark shows that it is {marked}: choose that encoding "
+                "(or leave out --encoding {encoding})",
                 marked,
                 encoding,
             ),
@@ -101,8 +102,8 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
     except UnicodeDecodeError as error:
         bad = data[error.start : error.start + 8].hex(" ")
         text = Sentence(
-            "the file is not {encoding} text from this row on: specify its encoding with --encoding, or "
-            "save it as CSV UTF-8",
+            "the file is not {encoding} text from this row on: save it as CSV UTF-8 "
+            "(or specify its encoding with --encoding)",
             encoding,
         )
         raise no_list(file, text, row=_row_of(data, error.start), value=bad) from None
@@ -119,8 +120,8 @@ def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
         accents = sum(not sign.isascii() for sign in text)
         if "\ufffd" in text or accents > _ACCENTS_MAX * sum(map(str.isalpha, text)):
             wrong = Sentence(
-                "the file is not UTF-8 text from this row on: save it as CSV UTF-8, or try --encoding "
-                "koi8-r, cp866 or utf-16"
+                "the file is not UTF-8 text from this row on: save it as CSV UTF-8 (or try --encoding "
+                "koi8-r, cp866 or utf-16)"
             )
             raise no_list(file, wrong, row=row, value=data[start : start + 8].hex(" "))
     sample = word.search(text)

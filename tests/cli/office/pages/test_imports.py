@@ -210,6 +210,24 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
     assert [record.fields["result"] for record in awards] == ["призёр"]
 
 
+@pytest.mark.parametrize(
+    ("saved_as", "chosen", "reason"),
+    [
+        ("utf-16-le", "", "the text cannot be read: save it as CSV UTF-8"),
+        ("koi8-r", "", "the file is not UTF-8 text from this row on: save it as CSV UTF-8"),
+        ("windows-1251", "utf-8", "the file is not utf-8 text from this row on: save it as CSV UTF-8"),
+        ("utf-8-sig", "koi8-r", "the file's byte order mark shows that it is utf-8: choose that encoding"),
+    ],
+)
+def test_a_wrong_encoding_is_explained_without_the_commands_option(
+    office: OfficeClient, saved_as: str, chosen: str, reason: str
+) -> None:
+    text = choose(office, "marks.csv", "Ученик;Отметка\nСказкина Алёна;5\n".encode(saved_as))
+    if chosen:
+        text = office.press("Read it again", encoding=chosen)
+    assert reason in text and "--encoding" not in text
+
+
 def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
     data = "Ученик;Отметка\nСказкина Алёна;5\n".encode("koi8-r")
     assert "cannot be read" in choose(office, "marks.csv", data)
