@@ -38,7 +38,10 @@ class LogCounts:
 
 
 def counts_of(state: ChainState, entries: int) -> LogCounts:
-    """Return the counts of a log that has ``entries`` in all its eras, and ends with ``state``."""
+    """Return a log's era, and its numbers of entries, grants, revocations and cards.
+
+    ``state`` is the state after the last leaf, and ``entries`` is the number of entries in all eras.
+    """
     authority = state.authority
     return LogCounts(
         era=state.origin.era,

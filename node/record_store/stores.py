@@ -1,4 +1,4 @@
-"""The two databases of a running node, their leases, and the stores in them."""
+"""The two databases of a running node, its exclusive rights to write them (leases), and their stores."""
 
 from __future__ import annotations
 

@@ -447,8 +447,8 @@ def is_of_another_user(end: End, other: End) -> bool:
     """Return whether the socket ``end`` of a local TCP connection belongs to another user's program.
 
     Programs of root count as the user's own: root can read everything anyway, and virus scanners pass on the
-    requests of browsers. The check works only on Linux. Windows needs no check, because it shows nobody the
-    command lines of other users; macOS does not tell.
+    requests of browsers. The office needs this check because other users can read its secret address in the
+    browser's command line. Windows hides that command line from them. On macOS the check finds nothing.
     """
     if sys.platform == "win32":
         return False

@@ -41,7 +41,8 @@ def is_named(name: str, written: str) -> bool:
     """Return whether a text without a local id names this pupil clearly, and no pupil with another name.
 
     Surname and first name must be equal, in any order. Either text may lack the patronymic. Initials after or
-    before the surname are enough if they are in order: ``Сказкина А. Б.``, ``А. Сказкина``.
+    before the surname are enough if they are in order: ``Сказкина А. Б.``, ``А. Сказкина``. For that, the
+    first word of ``name`` counts as the surname, so ``S. Baker`` names "Baker Sam", but not "Sam Baker".
     """
     name_words, text_words = words_of(name), words_of(written)
     initials = [word for word in text_words if len(word) == 1]

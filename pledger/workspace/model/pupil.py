@@ -286,8 +286,10 @@ class Pupil:
         return replace(self, second_number=number, number_version=self.number_version + 1)
 
     def with_newer_number(self, other: Pupil) -> Pupil:
-        """Return a copy of the pupil with the newer of the two second numbers. Ties are broken alike on all
-        computers."""
+        """Return a copy of the pupil, with the `second_number` of ``other`` if that was changed later.
+
+        Ties are broken alike on all computers.
+        """
         version, number = max((line.number_version, line.second_number) for line in (self, other))
         return replace(self, second_number=number, number_version=version)
 
