@@ -243,10 +243,7 @@ def _confirm(values: Table, notice_file: Path) -> None:
 
 
 def _ask(question: str, choices: Mapping[str, str]) -> str:
-    """Return a person's answer; raise `Usage` for an empty answer."""
-    if answer := clean(output.ask_choice(question, choices)):
-        return answer
-    raise Usage("no answer: nothing was signed")
+    return clean(output.ask_choice(question, choices, is_required=True))
 
 
 def _ask_level(session: Session, class_name: str) -> int:

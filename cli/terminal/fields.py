@@ -48,18 +48,17 @@ def example_of(kind: Kind) -> str:
 
 
 def ask_kind(record_schema: RecordSchema) -> str:
-    """Return the name of the kind that a person chooses; "" for no answer."""
+    """Return the name of the kind that a person chooses."""
     kinds = (kind.name for kind in record_schema.kinds.values() if is_written_by_staff(kind))
-    return output.ask_choice(
-        say("What do you want to record?"), {name: f"{spoken('title', name)} ({name})" for name in kinds}
-    )
+    choices = {name: f"{spoken('title', name)} ({name})" for name in kinds}
+    return output.ask_choice(say("What do you want to record?"), choices, is_required=True)
 
 
 def ask_pupil(register: Register) -> str:
-    """Return the local id of the pupil whom a person chooses; "" for no answer."""
+    """Return the local id of the pupil whom a person chooses; "" if nobody is enrolled."""
     pupils = in_order(pupil for pupil in register.pupils.values() if pupil.is_here)
     choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name} ({pupil.local_id})" for pupil in pupils}
-    return output.ask_choice(say("Which pupil?"), choices) if choices else ""
+    return output.ask_choice(say("Which pupil?"), choices, is_required=True) if choices else ""
 
 
 def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, str]) -> Draft:
@@ -91,7 +90,8 @@ def _ask_field(session: Session, kind: Kind, name: str) -> str:
     label = spoken("label", name)
     question = label if name in kind.required else say("{label} (optional)", label)
     if words := kind.schema["properties"][name].get("enum"):
-        return output.ask_choice(question, {word: value_text(name, word, {}) for word in words})
+        choices = {word: value_text(name, word, {}) for word in words}
+        return output.ask_choice(question, choices, is_required=name in kind.required)
     if name == "school_year":
         this_year = school_year(session.now().date())
         return clean(output.ask_choice(f"{question} [{this_year}]", {})) or this_year

@@ -76,8 +76,8 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "older backup was restored, the operator must open a new era: pledger repair --reason restored"
     ),
     "node.moved": Sentence(
-        "this workspace now uses {url} instead of {former}, because the agency has announced a new, signed "
-        "address for its node. Slips printed with another address may no longer work"
+        "this workspace now uses {url} instead of {former}, because that is the address that the agency "
+        "has signed for its node. Slips printed with another address may no longer work"
     ),
     "node.not_asked": Sentence("a request to the node failed: {reason}"),
     "node.restored": Sentence(

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from ledger.errors import LedgerError
+from ledger.sentence import Sentence
 from pledger.workspace.recording.portfolio import SignedRecord
 
 
@@ -87,8 +88,9 @@ class Rejected(LedgerError):
         """Keep ``problems``, which must not be empty. The message has the first problem."""
         self.problems = tuple(sorted(problems, key=lambda problem: problem.index or 0))
         first = self.problems[0]
-        item = "" if first.index is None else f"[{first.index}]"
-        reason = " ".join(filter(None, [f"{item}{first.field}", f"({first.code})", first.text]))
+        item = "" if first.index is None else Sentence("item {index}", first.index)
+        where = ", ".join(filter(None, [item, first.field]))
+        reason = f"{where}: {first.text} ({first.code})".removeprefix(": ")
         super().__init__(
             "{count} problem: {reason}",
             len(self.problems),

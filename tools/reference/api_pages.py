@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import ast
 import re
+import sys
 import textwrap
+import types
 import typing
 from collections.abc import Iterator
 from itertools import zip_longest
@@ -13,7 +15,6 @@ import pledger
 from ledger.verify.report import LogProblem, LogReport
 from node.api import operations
 from node.api.openapi import Content, Operation, openapi_document
-from pledger.news import NewsCode
 from tests.support.source_texts import ROOT
 
 OPERATIONS = [
@@ -32,6 +33,7 @@ def python_page() -> Iterator[str]:
     errors = [item for item in public if isinstance(item, type) and issubclass(item, Exception)]
     calls = [pledger.Workspace, pledger.verify]
     values = [item for item in public if item not in (*errors, *calls)]
+    aliases = dict[str, object]()
     yield "# Python reference"
     yield "All that `import pledger` exports. [API.md](API.md) shows how the calls work together."
     for heading, items in {
@@ -44,8 +46,23 @@ def python_page() -> Iterator[str]:
             yield f"### {item.__name__}"
             definition = _definition(item)
             yield from _class(definition) if isinstance(definition, ast.ClassDef) else _function(definition)
-            if item is pledger.News:
-                yield f"Codes: {', '.join(f'`{code}`' for code in typing.get_args(NewsCode))}."
+            aliases |= _aliases(definition, sys.modules[item.__module__])
+    yield "## Types"
+    yield "These names are only abbreviations in the annotations above. They are not exported."
+    yield "\n".join(f"- `{name}`: {_alternatives(alias)}" for name, alias in sorted(aliases.items()))
+
+
+def _aliases(definition: ast.AST, module: types.ModuleType) -> dict[str, object]:
+    """Return the type aliases that a definition uses, by name."""
+    used = {node.id: vars(module).get(node.id) for node in ast.walk(definition) if isinstance(node, ast.Name)}
+    origins = (typing.Literal, typing.Union, types.UnionType)
+    return {name: value for name, value in used.items() if typing.get_origin(value) in origins}
+
+
+def _alternatives(alias: object) -> str:
+    """Return the values or classes that a type alias allows."""
+    allowed = typing.get_args(alias)
+    return ", ".join(f'`"{one}"`' if isinstance(one, str) else f"`{one.__name__}`" for one in allowed)
 
 
 def _definition(item: typing.Any) -> ast.ClassDef | ast.FunctionDef:

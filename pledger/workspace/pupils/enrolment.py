@@ -11,6 +11,7 @@ The first day and the way of entry are signed as the row has them. A row that la
 from __future__ import annotations
 
 import datetime
+import hashlib
 import os
 import re
 from collections import Counter
@@ -54,6 +55,13 @@ class ShownNotice:
     shown_on: datetime.date
     language: str = ""
     """The language of the text; "" for the first of the ledger's `family_languages`."""
+
+    def __post_init__(self) -> None:
+        """Raise `Usage` for an empty file, such as a failed download leaves behind."""
+        if self.text_hash == hashlib.sha256(b"").digest():
+            raise Usage(
+                "the privacy notice is empty: use the file with the text that the families were shown"
+            )
 
     @property
     def fields(self) -> dict[str, str]:

@@ -231,6 +231,13 @@ def test_a_long_list_of_answers_says_how_many_are_not_shown(size: int) -> None:
         assert errors.getvalue().decode().count(f"and {size - output.CHOICES_SHOWN} more") == 2
 
 
+@pytest.mark.parametrize(("is_required", "answer"), [(False, ""), (True, "no")])
+def test_a_question_offers_to_be_skipped_only_if_it_can_be(is_required: bool, answer: str) -> None:
+    with CliRunner().isolation(input="\n \n2\n") as (_, errors, _):
+        assert output.ask_choice("Well?", {"yes": "Yes", "no": "No"}, is_required=is_required) == answer
+        assert ("Enter to skip" in errors.getvalue().decode()) != is_required
+
+
 def test_a_pipe_gets_whole_lines() -> None:
     long = "x" * 300
     assert long in _shown({}, Table(columns=["hash"], rows=[[long]])).stdout

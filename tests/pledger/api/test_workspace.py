@@ -17,6 +17,7 @@ import jsonschema
 import pytest
 
 import pledger
+from ledger.schema.record_types import school_year
 from pledger import Busy, Fact, Newcomer, News, NoWorkspace, Rejected, Unreachable, Workspace, WrongPassphrase
 from pledger.protocol.messages import NoConnection, Procedure
 from pledger.workspace.colleagues.exchange import add_colleague, write_colleagues
@@ -135,6 +136,26 @@ def test_a_refusal_names_every_bad_fact_and_signs_none(school: Workspace, clerk:
     assert refusal(clerk, lambda: school.append(duplicate)), "only a doubt can be confirmed"
     with pytest.raises(TypeError, match=r"\*items"):
         school.append(facts)  # type: ignore[arg-type]
+
+
+def test_no_mark_is_signed_for_a_school_year_that_has_not_begun(school: Workspace, clerk: Clerk) -> None:
+    """The node would accept it, so the workspace refuses it, also as a correction."""
+    next_year = school_year(date.today() + timedelta(days=367))
+    [record] = school.append(mark("p1")).records
+    early = partial(school.append, mark("p2"), mark("p3", school_year=next_year))
+    assert refusal(clerk, early) == [(1, "record.period", "school_year")]
+    with pytest.raises(
+        Rejected, match=r"item 1, school_year: this school year has not begun .* \(record.period\)"
+    ):
+        early()
+    moved = partial(school.correct, record.id, {"school_year": next_year}, reason="entered_in_error")
+    assert refusal(clerk, moved) == [(None, "record.period", "school_year")]
+
+
+def test_an_empty_file_is_no_privacy_notice(clerk: Clerk) -> None:
+    with pytest.raises(pledger.Malformed, match="the privacy notice is empty"):
+        program_of(clerk).enrol(*CLASS, notice=replace(NOTICE, text=b""))
+    assert not clerk.register().pupils
 
 
 def test_a_refusal_names_every_bad_newcomer_and_enrols_none(school: Workspace, clerk: Clerk) -> None:
@@ -412,7 +433,7 @@ def test_each_trouble_has_its_own_error(clerk: Clerk, tmp_path: Path) -> None:
     stranger = clerk_of(clerk.agency, tmp_path / "stranger", "stranger")
     refused = refusal(stranger, lambda: program_of(stranger).enrol(*CLASS, notice=NOTICE))
     assert refused == [(None, "author.unknown", "")]
-    with pytest.raises(pledger.LedgerError, match="32 bytes in hex"):
+    with pytest.raises(pledger.LedgerError, match="ledger_id must have 64 hex digits"):
         pledger.verify(clerk.agency.url, "3f9c")
     (tmp_path / "false.zip").write_bytes(b"PK no dossier")
     assert pledger.verify(tmp_path / "false.zip", "ab" * 32).verdict == "failed"
@@ -444,6 +465,14 @@ def test_an_argument_of_another_class_is_named(school: Workspace) -> None:
         untyped.wait(record.id)
     with pytest.raises(TypeError, match="text must be bytes, not str"):
         untyped.enrol(*CLASS, notice=replace(NOTICE, text="What we record"))
+    with pytest.raises(TypeError, match="shown_on must be date, not str"):
+        untyped.enrol(*CLASS, notice=replace(NOTICE, shown_on="2026-09-01"))
+    with pytest.raises(TypeError, match="fields must be Mapping, not list"):
+        untyped.append(replace(mark("p1"), fields=[("value", "8")]))
+    with pytest.raises(TypeError, match="fields must be Mapping, not NoneType"):
+        untyped.correct(record.id, None, reason="court")
+    with pytest.raises(TypeError, match="passphrase must be str, not NoneType"):
+        type(untyped)("~/.pledger", passphrase=None)
     assert pledger.verify(school.url, bytes.fromhex(school.ledger_id)).verdict == "verified"
 
 
