@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal import own_node
+from cli.terminal.output import INTERRUPTED
 from ledger.schema.record_types import COUNTRIES, default_schema_json, parse_record_schema
 from pledger.protocol.invitation import parse_invitation
 from pledger.protocol.organisation import Organisation
@@ -94,9 +95,9 @@ def test_nobody_is_enrolled_before_the_family_has_the_notice(user: NewUser) -> N
 def test_a_person_is_asked_since_when_and_how_a_pupil_came(user: NewUser) -> None:
     unsaid = (*NADIA[:5], *NOTICE)
     for answers in ([""], ["2026-09-07", ""]):
-        user.run(*unsaid, answers=answers, code=2)
+        user.run(*unsaid, answers=answers, code=INTERRUPTED)  # the question is repeated, and the input ends
     assert user.ask("pupils") == {"pupils": []}
-    user.run(*unsaid, answers=["September", "07.09.2026", "4"])
+    user.run(*unsaid, answers=["", "September", "07.09.2026", "", "4"])
     [fields] = fields_of(user, "enrolment")
     assert (fields["date"], fields["entry_type"]) == ("2026-09-07", "next_year")
     user.run(*AWARD)
