@@ -68,7 +68,7 @@ class Problem:
     existing: str | None = None
     """Id of the record that the item contradicts."""
     signed_by: str | None = None
-    """The staff key that signed ``existing``, as 64 hex digits. `Workspace.key` is the own key."""
+    """The staff key that signed ``existing``, as 64 hex digits. Compare it with `Workspace.key`."""
 
 
 class Rejected(LedgerError):

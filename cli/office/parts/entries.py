@@ -45,7 +45,7 @@ class SignedList:
     state: str
     refusal: Refusal | None
     by: str
-    """The name of the colleague who signed the list; an empty text for the own key."""
+    """The name of the colleague who signed the list; an empty text for the user's key."""
     entries: tuple[str, ...]
     """Ids of the entries. The buttons on the page name the list by these ids."""
     opens: bool
@@ -134,7 +134,7 @@ def _is_typed(summary: EntrySummary) -> bool:
 
 
 def _signer_of(view: WorkspaceView, author: bytes) -> str:
-    """Return the name of the colleague with the key ``author``; an empty text for the own key."""
+    """Return the name of the colleague with the key ``author``; an empty text for the user's key."""
     colleague = view.colleagues.called(author)
     return "" if author == view.own_key else colleague.name if colleague else say("somebody else")
 
