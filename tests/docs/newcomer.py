@@ -31,7 +31,6 @@ class Newcomer:
             "The school's town (Enter to skip)": "",
             "The school's telephone number for families (Enter to skip)": "01632 960123",
             "Since when has the pupil attended this class? (YYYY-MM-DD)": str(now().date()),
-            "Number (Enter to skip)": "1",
             "Number of your choice": "1",
             "Has the family been given this notice?": "y",
             "Sign this enrolment?": "y",

@@ -122,7 +122,7 @@ def code_of_request(request: JoinRequest) -> OwnCode:
 
 
 def fresh_code(key: bytes, today: int) -> OwnCode:
-    """Return a new check code for the owner of ``key`` to read out to a colleague. No node sees it."""
+    """Return a new check code, which the owner of ``key`` reads out to a colleague and no node ever sees."""
     secret = os.urandom(_SECRET_BYTES)
     return OwnCode(code=_code_of(key, secret), proof=secret, last_day=today + JOIN_DAYS)
 

@@ -238,6 +238,11 @@ def test_a_question_offers_to_be_skipped_only_if_it_can_be(is_required: bool, an
         assert ("Enter to skip" in errors.getvalue().decode()) != is_required
 
 
+def test_a_required_question_without_choices_is_repeated() -> None:
+    with CliRunner().isolation(input="\n10\n"):
+        assert output.ask_choice("Which year?", {}, is_required=True) == "10"
+
+
 def test_a_pipe_gets_whole_lines() -> None:
     long = "x" * 300
     assert long in _shown({}, Table(columns=["hash"], rows=[[long]])).stdout

@@ -8,7 +8,7 @@ import json
 import pickle
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,6 +21,7 @@ from ledger.schema.record_types import school_year
 from pledger import Busy, Fact, Newcomer, News, NoWorkspace, Rejected, Unreachable, Workspace, WrongPassphrase
 from pledger.protocol.messages import NoConnection, Procedure
 from pledger.workspace.colleagues.exchange import add_colleague, write_colleagues
+from pledger.workspace.recording.checks import year_reviewer
 from pledger.workspace.sync import delivery
 from pledger.workspace.sync.session import Session
 from tests.support.agencies import Nodes, found_agencies
@@ -150,6 +151,16 @@ def test_no_mark_is_signed_for_a_school_year_that_has_not_begun(school: Workspac
         early()
     moved = partial(school.correct, record.id, {"school_year": next_year}, reason="entered_in_error")
     assert refusal(clerk, moved) == [(None, "record.period", "school_year")]
+
+
+@pytest.mark.parametrize(("day", "is_refused"), [(30, True), (31, False)])
+def test_a_school_year_begins_a_day_early_for_schools_that_are_ahead_of_utc(
+    clerk: Clerk, day: int, is_refused: bool
+) -> None:
+    with at_work(clerk) as session:
+        review = year_reviewer(replace(session, now=lambda: datetime(2027, 8, day, 20, tzinfo=UTC)))
+    assert bool(review("subject_result", "2027/2028")) == is_refused
+    assert not review("enrolment", "2027/2028"), "the node checks the kinds that have a date"
 
 
 def test_an_empty_file_is_no_privacy_notice(clerk: Clerk) -> None:

@@ -265,6 +265,13 @@ def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: Offi
     assert "Баюнов Савва" in names and "Лукоморьева Злата" not in names
 
 
+def test_an_empty_notice_is_refused_with_the_reason(office: OfficeClient) -> None:
+    listed = "name;class;class_level;entry_type;date\nБаюнов Савва;7а;7;new;2026-09-01\n"
+    choose(office, "7а.csv", listed.encode())
+    text = office.press(UPDATE, {"notice": ("notice.txt", b"")}, shown_on="2026-09-01")
+    assert "the privacy notice is empty" in text.lower()
+
+
 def test_new_children_start_without_a_tick(computer: Computer, office: OfficeClient) -> None:
     choose(
         office,
