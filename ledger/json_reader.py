@@ -57,11 +57,13 @@ def parse_json(data: bytes, path: str) -> Json:
         json.dumps(value, ensure_ascii=False).encode()  # \ud800 is valid JSON, but has no UTF-8
         is_too_deep = _depth(value) > DEPTH_MAX
     except ValueError as error:
-        raise Malformed("{path}: not JSON in UTF-8: {problem}", path, error) from None
+        raise Malformed("{path}: not JSON in UTF-8: {problem}", path=path, problem=error) from None
     except RecursionError:
         is_too_deep = True
     if is_too_deep:
-        raise Malformed("{path}: objects and lists are nested more than {most} levels deep", path, DEPTH_MAX)
+        raise Malformed(
+            "{path}: objects and lists are nested more than {most} levels deep", path=path, most=DEPTH_MAX
+        )
     return value
 
 
@@ -70,13 +72,13 @@ def take_map(value: Json, path: str) -> dict[str, Json]:
     if type(value) is not dict or len(value) > MEMBERS_MAX:
         raise Malformed(
             "{path}: must be an object of at most {most} members, not {value}",
-            path,
-            MEMBERS_MAX,
-            shown(value),
+            path=path,
+            most=MEMBERS_MAX,
+            value=shown(value),
         )
     for key in value:
         if type(key) is not str:
-            raise Malformed("{path}: key {key} is not a string", path, shown(key))
+            raise Malformed("{path}: key {key} is not a string", path=path, key=shown(key))
     return value
 
 
@@ -90,10 +92,12 @@ def take_members(
     for key in members:
         if key not in required and key not in optional:
             allowed = ", ".join((*required, *optional))
-            raise Malformed("{path}: unknown key {key}; expected one of {known}", path, shown(key), allowed)
+            raise Malformed(
+                "{path}: unknown key {key}; expected one of {known}", path=path, key=shown(key), known=allowed
+            )
     for key in required:
         if key not in members:
-            raise Malformed("{path}: {key} is missing", path, key)
+            raise Malformed("{path}: {key} is missing", path=path, key=key)
     return members
 
 
@@ -101,7 +105,10 @@ def take_list(value: Json, path: str) -> list[Json]:
     """Check that ``value`` is a list with at most `MEMBERS_MAX` items, and return the list."""
     if type(value) is not list or len(value) > MEMBERS_MAX:
         raise Malformed(
-            "{path}: must be a list of at most {most} items, not {value}", path, MEMBERS_MAX, shown(value)
+            "{path}: must be a list of at most {most} items, not {value}",
+            path=path,
+            most=MEMBERS_MAX,
+            value=shown(value),
         )
     return value
 
@@ -118,7 +125,7 @@ def take_distinct(value: Json, path: str) -> list[Json]:
     items = take_list(value, path)
     for index, item in enumerate(items):
         if item in items[:index]:
-            raise Malformed("{path}: {item} is listed twice", path, shown(item))
+            raise Malformed("{path}: {item} is listed twice", path=path, item=shown(item))
     return items
 
 
@@ -127,9 +134,9 @@ def take_word(value: Json, path: str, known: Sequence[str]) -> str:
     if type(value) is not str or value not in known:
         raise Malformed(
             "{path}: {value} is unknown; expected one of {known}",
-            path,
-            shown(value),
-            ", ".join(known) or "none",
+            path=path,
+            value=shown(value),
+            known=", ".join(known) or "none",
         )
     return value
 
@@ -138,7 +145,10 @@ def take_text(value: Json, path: str, pattern: re.Pattern[str]) -> str:
     """Check that ``value`` is a text that matches ``pattern`` from beginning to end, and return the text."""
     if type(value) is not str or not pattern.fullmatch(value):
         raise Malformed(
-            "{path}: {value} is not a string that matches {pattern}", path, shown(value), pattern.pattern
+            "{path}: {value} is not a string that matches {pattern}",
+            path=path,
+            value=shown(value),
+            pattern=pattern.pattern,
         )
     return value
 
@@ -147,7 +157,11 @@ def take_integer(value: Json, path: str, least: int, most: int) -> int:
     """Check that ``value`` is an integer from ``least`` to ``most``, both allowed, and return the integer."""
     if type(value) is not int or not least <= value <= most:
         raise Malformed(
-            "{path}: {value} is not a whole number from {least} to {most}", path, shown(value), least, most
+            "{path}: {value} is not a whole number from {least} to {most}",
+            path=path,
+            value=shown(value),
+            least=least,
+            most=most,
         )
     return value
 
@@ -155,7 +169,7 @@ def take_integer(value: Json, path: str, least: int, most: int) -> int:
 def take_boolean(value: Json, path: str) -> bool:
     """Check that ``value`` is true or false, and return the value."""
     if type(value) is not bool:
-        raise Malformed("{path}: {value} is neither true nor false", path, shown(value))
+        raise Malformed("{path}: {value} is neither true nor false", path=path, value=shown(value))
     return value
 
 

@@ -34,7 +34,9 @@ def check_name(name: object, what: str) -> str:
     The error message calls the name ``what``.
     """
     if not isinstance(name, str) or not NAME.fullmatch(name):
-        raise Malformed("{what} {name} must match {pattern}", what, shown(name), NAME.pattern)
+        raise Malformed(
+            "{what} {name} must match {pattern}", what=what, name=shown(name), pattern=NAME.pattern
+        )
     return name
 
 

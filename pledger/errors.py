@@ -28,8 +28,8 @@ class OtherCopy(Usage):
             "another copy of the node of {agency} is running at {url}, and two copies must never both write "
             "to the log. Staff and other agencies connect to that copy, so keep it and do not start this "
             "one. To replace it with this one, stop it first",
-            agency,
-            url,
+            agency=agency,
+            url=url,
         )
         self.url = url
 
@@ -77,8 +77,8 @@ class DamagedWorkspace(StoreError):
         super().__init__(
             "{path} is damaged, or was written with another staff key or program version ({detail}). "
             "Restore your newest backup, or get the names and records from a colleague",
-            path,
-            detail,
+            path=path,
+            detail=detail,
         )
         self.path = path
 
@@ -162,7 +162,7 @@ class UnreadableSource(LedgerError):
     """The source of a feed is empty, or cannot be read as a whole. Nothing was signed."""
 
     def __init__(self, source: str, why: str) -> None:
-        super().__init__("nothing was imported from the source {source}: {why}", source, why)
+        super().__init__("nothing was imported from the source {source}: {why}", source=source, why=why)
 
 
 class ListRefused(LedgerError):
@@ -174,7 +174,9 @@ class ListRefused(LedgerError):
         if count == 1:
             super().__init__("a problem in {file}; nothing from it was recorded", file)
         else:
-            super().__init__("{count} problems in {file}; nothing from it was recorded", count, file)
+            super().__init__(
+                "{count} problems in {file}; nothing from it was recorded", count=count, file=file
+            )
         self.problems = tuple(problems)
 
 

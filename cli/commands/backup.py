@@ -197,7 +197,7 @@ def restore_node(
     elif is_present(directory / FILE_NAME):
         restoring.with_new_keys(root)
     elif url is None or ledger_id is None:
-        raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
+        raise Usage("{directory} has no {file}: add --from and --ledger", directory=directory, file=FILE_NAME)
     else:
         rebuild_directory(
             url, ledger_id, root.signer.public_key, directory, listen, ignores_copy=ignores_copy

@@ -130,9 +130,9 @@ def _show_colleagues(session: Session, taken: int) -> None:
         *(
             say(
                 "{code}  {name}: no answer yet; the code is valid until {day}",
-                one["check_code"],
-                one["name"],
-                one["until"],
+                code=one["check_code"],
+                name=one["name"],
+                day=one["until"],
             )
             for one in awaited
         ),

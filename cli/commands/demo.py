@@ -211,7 +211,10 @@ class DemoRun:
             raise KeyboardInterrupt
         if exit_code != code:
             raise StoreError(
-                "pledger {words} exited with code {returncode}: {said}", typed, exit_code, remarks.getvalue()
+                "pledger {words} exited with code {returncode}: {said}",
+                words=typed,
+                returncode=exit_code,
+                said=remarks.getvalue(),
             )
         answer: dict[str, Any] = json.loads(printed.getvalue())
         return answer
@@ -255,7 +258,9 @@ class DemoRun:
             if process.poll() is not None:
                 lines = (self.directory / f"{name}.log").read_text("utf-8", "replace").splitlines()
                 raise StoreError(
-                    "the node of {agency} has stopped unexpectedly: {lines}", name, " / ".join(lines[-3:])
+                    "the node of {agency} has stopped unexpectedly: {lines}",
+                    agency=name,
+                    lines=" / ".join(lines[-3:]),
                 )
 
     def wait(self, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
@@ -270,8 +275,8 @@ class DemoRun:
             if time.monotonic() > deadline:
                 raise StoreError(
                     "the next step of the demonstration did not finish in {seconds} s: see {directory}/*.log",
-                    timeout_s,
-                    self.directory,
+                    seconds=timeout_s,
+                    directory=self.directory,
                 )
             time.sleep(POLL_S)
 

@@ -223,7 +223,10 @@ def _sign(
         name, count = enrolment.chosen[0].pupil.name, recording.recorded
         parts = (
             say(
-                "Enrolled {name} ({count} record).", name, count, plural="Enrolled {name} ({count} records)."
+                "Enrolled {name} ({count} record).",
+                name=name,
+                count=count,
+                plural="Enrolled {name} ({count} records).",
             ),
         )
     parts = parts if is_asked else (table, *parts)

@@ -151,17 +151,21 @@ def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple
     result = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
     if result.rewrites:
         raise Rewritten(
-            "{problem}. Both histories are saved in {folder}", joined("; ", result.rewrites.values()), target
+            "{problem}. Both histories are saved in {folder}",
+            problem=joined("; ", result.rewrites.values()),
+            folder=target,
         )
     for origin in result.behind:
         if gathered.source.is_own_node(origin.agency):
             raise Rewritten(
                 "{origin}: the agency's own node no longer has entries that it signed earlier; they are "
                 "still in {folder}",
-                origin,
-                target,
+                origin=origin,
+                folder=target,
             )
-        output.remark(say("note: {origin}: the source lacks entries that {folder} has", origin, target))
+        output.remark(
+            say("note: {origin}: the source lacks entries that {folder} has", origin=origin, folder=target)
+        )
     value = {"published": target, "new_files": result.files, "behind": list(map(str, result.behind))}
     return value, f"{target}: {result.files} new files of ledger {gathered.ledger}"
 

@@ -191,10 +191,15 @@ def _own_passphrase(home: Path, passphrase_file: Path | None) -> str:
 def _show_plan(plan: AgencyPlan, schema_source: str, clerk: FirstClerk | None) -> None:
     output.remark(
         "",
-        say("Agency {agency} of ledger {ledger}, in {path}", plan.agency, plan.ledger, plan.directory),
-        say("Node at {url}, kinds of records: {schema}", plan.url, schema_source),
+        say(
+            "Agency {agency} of ledger {ledger}, in {path}",
+            agency=plan.agency,
+            ledger=plan.ledger,
+            path=plan.directory,
+        ),
+        say("Node at {url}, kinds of records: {schema}", url=plan.url, schema=schema_source),
         *(
-            [say("School {unit}, your rights until {day}", clerk.scope.unit, clerk.valid_until)]
+            [say("School {unit}, your rights until {day}", unit=clerk.scope.unit, day=clerk.valid_until)]
             if clerk
             else []
         ),
@@ -208,8 +213,8 @@ def _show_ledger(config: Config, clerk: FirstClerk | None, key_files: list[str])
     invitation = invitation_to(config.url, load_rosters(config)[0])
     as_clerk = clerk and say(
         "You are the clerk of {unit} until {day}.",
-        clerk.scope.unit,
-        clerk.valid_until,
+        unit=clerk.scope.unit,
+        day=clerk.valid_until,
     )
     output.show(
         {
@@ -224,9 +229,9 @@ def _show_ledger(config: Config, clerk: FirstClerk | None, key_files: list[str])
         },
         say(
             "Founded ledger {ledger} with agency {agency}, at {url}.",
-            config.ledger,
-            config.agency,
-            config.url,
+            ledger=config.ledger,
+            agency=config.agency,
+            url=config.url,
         ),
         *([as_clerk] if as_clerk else []),
         say("No other agency cosigns your log yet. To add staff or other agencies, run pledger invite."),

@@ -196,7 +196,7 @@ def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:
             "unit": settings.unit,
             "node": settings.url,
         },
-        say("agency  {agency}, school or issuer {unit}", settings.agency, settings.unit),
+        say("agency  {agency}, school or issuer {unit}", agency=settings.agency, unit=settings.unit),
         say("node    {node}", settings.url),
         say("home    {home}", workspace.home),
         *steps,

@@ -102,7 +102,7 @@ def save_command(
     output.show(
         {"file": str(target), "marksheets": len(headings)},
         *map(title_of, headings),
-        say("marksheets saved in {path}: {number}", target, len(headings)),
+        say("marksheets saved in {path}: {number}", path=target, number=len(headings)),
     )
 
 
@@ -115,7 +115,12 @@ def _confirm_new_subjects(lists: SchoolLists, subjects: Sequence[str]) -> None:
 
 def _check_among(option: str, typed: str, known: Sequence[str]) -> None:
     if typed not in known:
-        raise Usage("{option} {typed}: choose one of {known}", option, typed, ", ".join(known) or "-")
+        raise Usage(
+            "{option} {typed}: choose one of {known}",
+            option=option,
+            typed=typed,
+            known=", ".join(known) or "-",
+        )
 
 
 @command("sign", "pledger marksheets sign 10A.xlsx")

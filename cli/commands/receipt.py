@@ -130,8 +130,8 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
             say(
                 "saved the receipt for entry {index} in {path}. It is final, because this ledger has no "
                 "other agency that could cosign it",
-                place.index,
-                target,
+                index=place.index,
+                path=target,
             )
         ]
     names = ", ".join(place.cosigned) or "-"
@@ -139,9 +139,9 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
         return [
             say(
                 "saved the receipt in {path}: entry {index} is certified, cosigned by {agencies}",
-                target,
-                place.index,
-                names,
+                path=target,
+                index=place.index,
+                agencies=names,
             )
         ]
     missing = ", ".join(place.missing)
@@ -149,10 +149,10 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
         say(
             "not certified yet: {count} of the {needed} required agencies have cosigned ({agencies}); "
             "waiting for {missing}. The entry is in the log and is not lost",
-            len(place.cosigned),
-            roster.quorum,
-            names,
-            missing,
+            count=len(place.cosigned),
+            needed=roster.quorum,
+            agencies=names,
+            missing=missing,
         ),
         say(
             "the uncertified receipt is saved in {path}; to keep waiting, type: pledger outbox wait {path} "

@@ -136,7 +136,9 @@ def grant_command(
     )
 
     if valid_from > valid_until:
-        raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
+        raise Usage(
+            "--from {first_day} is after --until {last_day}", first_day=valid_from, last_day=valid_until
+        )
     agency = open_agency(agency_dir, url)
     unit, is_issuer = unit_of(school, issuer)
     scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
@@ -152,11 +154,11 @@ def grant_command(
     }
     line = say(
         "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
-        role,
-        unit,
-        len(scope.kinds),
-        valid_from,
-        valid_until,
+        role=role,
+        unit=unit,
+        count=len(scope.kinds),
+        first_day=valid_from,
+        last_day=valid_until,
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
     _show_sent(agency, sent, value, line)
@@ -268,7 +270,7 @@ def _show_renewed(
             "left_out": left_out,
             "too_narrow": list(map(_widening_value, narrow)),
         },
-        say("grants renewed until {day}: {grants}", until, len(plan.due)),
+        say("grants renewed until {day}: {grants}", day=until, grants=len(plan.due)),
         *(list[Part]([heading, table]) if rows else []),
         *_narrow_parts(narrow),
     )
@@ -577,7 +579,9 @@ def recorded_command(
     today = now().date()
     if not like < since <= today:
         raise Usage(
-            "--like {earlier} must be before --since {first}, which must not be after today", like, since
+            "--like {earlier} must be before --since {first}, which must not be after today",
+            earlier=like,
+            first=since,
         )
     agency = open_agency(agency_dir, url)
     registrar = _unlock_registrar(agency, passphrase_file)

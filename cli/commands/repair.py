@@ -321,8 +321,8 @@ def _repair(
         raise Usage(
             "a new era needs the root key: add --root-key FILE. If the key must stay off this machine, "
             "start with: pledger repair plan --dir {dir}{reason} -o era.draft",
-            NodeCommands(config.directory).folder,
-            f" --reason {decision.reason_code}" if decision.reason_code else "",
+            dir=NodeCommands(config.directory).folder,
+            reason=f" --reason {decision.reason_code}" if decision.reason_code else "",
         )
     check_wanted(f"Open a new era of {config.agency}'s log? This cannot be undone.", yes=yes)
     root = unlock_root_key(key_file, secrets.root)
@@ -348,8 +348,8 @@ def _show_outcome(config: Config, entry: Entry, outcome: EraOutcome, shown: Sequ
     not_open = say(
         "The repair is signed, but the node has not applied it: {reason}. Next: pledger node doctor "
         "--dir {dir}",
-        translated(outcome.reason),
-        commands.folder,
+        reason=translated(outcome.reason),
+        dir=commands.folder,
     )
     output.show(
         value | {"opening": str(config.directory / ERA_FILE), "is_open": outcome.state == "open"},
@@ -448,9 +448,9 @@ def _describe_rejected(entries: Sequence[Mapping[str, str]]) -> Iterator[str]:
     for rule, count in sorted(Counter(entry["rule"] for entry in entries).items()):
         yield say(
             "  rejected: {entries}, because {reason} ({rule})",
-            _count_text(count),
-            translated(RULES[rule].text),
-            rule,
+            entries=_count_text(count),
+            reason=translated(RULES[rule].text),
+            rule=rule,
         )
 
 

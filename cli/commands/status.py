@@ -92,7 +92,11 @@ def _show_next_steps(home: Path, directory: Path) -> None:
     steps = [*next_steps(home), (say("Operator: specify the agency's folder"), "pledger status --dir FOLDER")]
     output.show(
         {"healthy": True, "workspace": None, "agency": None, "next": steps_value(steps)},
-        say("There is no staff workspace in {home}, and no agency in {directory}.", home, directory),
+        say(
+            "There is no staff workspace in {home}, and no agency in {directory}.",
+            home=home,
+            directory=directory,
+        ),
         *step_lines(say("What to do next:"), steps),
     )
 
@@ -109,7 +113,9 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
     settings = workspace.settings
     whose = Section(
         value={"agency": settings.agency, "unit": settings.unit},
-        lines=[say("School or issuer {unit}, at agency {agency}.", settings.unit, settings.agency)],
+        lines=[
+            say("School or issuer {unit}, at agency {agency}.", unit=settings.unit, agency=settings.agency)
+        ],
     )
     try:
         node_status = _fetch_own_status(workspace)

@@ -249,7 +249,9 @@ def _read_single(target: str) -> bytes | None:
             data = stream.read(FILE_BYTES_MAX + 1)
     bytes_max = FILE_BYTES_MAX if is_saved(data) else PROOF_BYTES_MAX
     if len(data) > bytes_max:
-        raise Malformed("{path} is too large for a proof: the limit is {most} bytes", target, bytes_max)
+        raise Malformed(
+            "{path} is too large for a proof: the limit is {most} bytes", path=target, most=bytes_max
+        )
     return data
 
 

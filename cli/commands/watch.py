@@ -131,9 +131,9 @@ def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:
     """Return a summary line for one check of the ledger, then a line for each observation, worst first."""
     heading = say(
         "{time} UTC: entries in the copy: {entries}; nodes that answered: {nodes}",
-        f"{now():%Y-%m-%d %H:%M}",
-        found.entries,
-        len(found.answered),
+        time=f"{now():%Y-%m-%d %H:%M}",
+        entries=found.entries,
+        nodes=len(found.answered),
     )
     lines = [
         say(label, seen.text)

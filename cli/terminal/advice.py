@@ -326,9 +326,9 @@ def destroy_reminder(asked: AnsweredQuery) -> str:
     return say(
         "The family that gave you the access number …{ending} ({agency}) stopped sharing its records on "
         "{day}: destroy all your notes on them, then type pledger portfolio --shared {ending} --destroyed",
-        asked.ending,
-        asked.agency,
-        asked.ended,
+        ending=asked.ending,
+        agency=asked.agency,
+        day=asked.ended,
     )
 
 
@@ -337,9 +337,15 @@ def problem_text(problem: CellProblem) -> str:
     text, existing = reason_text(problem), problem.existing
     if existing is not None and existing.signer is not None:
         record, signer, since = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
-        text = say("{text} (recorded as {record}, by {signer}, at {since} UTC)", text, record, signer, since)
+        text = say(
+            "{text} (recorded as {record}, by {signer}, at {since} UTC)",
+            text=text,
+            record=record,
+            signer=signer,
+            since=since,
+        )
     elif existing is not None and problem.code in RULES:
-        text = say("{text} (the existing record is {record})", text, existing.hash.hex()[:16])
+        text = say("{text} (the existing record is {record})", text=text, record=existing.hash.hex()[:16])
     return "; ".join(filter(None, [text, todo_text(problem)]))
 
 

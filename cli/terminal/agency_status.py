@@ -61,8 +61,8 @@ def _votes_section(config: Config, here: str) -> Section:
             line = say(
                 "The agency has asked to join, with the check code {code}. When the others have voted: "
                 "{command}",
-                request.check_code,
-                f"pledger join{here}",
+                code=request.check_code,
+                command=f"pledger join{here}",
             )
             return Section(value={"check_code": request.check_code}, lines=[line])
         votes = fetch_next_version(config)

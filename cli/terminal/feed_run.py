@@ -106,10 +106,10 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
     yield say(
         "Unchanged: {unchanged}. New: {new}. Changed: {changed}. Skipped at the family's request: "
         "{unwanted}.",
-        run.unchanged,
-        run.new,
-        run.changed,
-        run.unwanted,
+        unchanged=run.unchanged,
+        new=run.new,
+        changed=run.changed,
+        unwanted=run.unwanted,
     )
     yield from answer_of(run.added).parts
     yield from answer_of(run.corrected).parts

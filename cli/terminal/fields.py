@@ -22,7 +22,7 @@ def kind_named(record_schema: RecordSchema, name: str) -> Kind:
     """Return the kind that a user has typed; raise `Usage` if the record schema lacks it."""
     if name not in record_schema.kinds:
         kinds = (kind.name for kind in record_schema.kinds.values() if is_written_by_staff(kind))
-        raise Usage("unknown kind {name}; the kinds are {kinds}", repr(name), ", ".join(kinds))
+        raise Usage("unknown kind {name}; the kinds are {kinds}", name=repr(name), kinds=", ".join(kinds))
     return record_schema.kinds[name]
 
 
@@ -37,7 +37,7 @@ def describe_values(kind: Kind, name: str) -> str:
     if "enum" in part:
         return ", ".join(part["enum"])
     if part.get("type") == "integer":
-        return say("a whole number from {least} to {most}", part["minimum"], part["maximum"])
+        return say("a whole number from {least} to {most}", least=part["minimum"], most=part["maximum"])
     return translated(part.get("description", ""))
 
 

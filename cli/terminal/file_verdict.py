@@ -74,8 +74,8 @@ def key_file_text(path: Path) -> str:
     return Sentence(
         "an undamaged key file of {name}, with the keys: {keys}. Without its passphrase, a forgery cannot "
         "be ruled out",
-        public.name,
-        ", ".join(public.keys),
+        name=public.name,
+        keys=", ".join(public.keys),
     )
 
 
@@ -99,7 +99,9 @@ def _judge_roster(roster: Roster, rosters: Sequence[Roster]) -> str:
             "this roster is not part of the ledger: it is a draft or a forgery. To see what it would "
             "change, run pledger roster show"
         )
-    return Sentence("version {version} of the roster of ledger {ledger}", roster.version, roster.ledger)
+    return Sentence(
+        "version {version} of the roster of ledger {ledger}", version=roster.version, ledger=roster.ledger
+    )
 
 
 def _judge_entry(entry: Entry, rosters: Sequence[Roster]) -> str:

@@ -67,8 +67,8 @@ def _problem_text(problem: LogProblem) -> str:
     if problem.fault == "owner" and problem.index is not None:
         return say(
             "Verification failed at entry {index} of {origin}, which the agency has signed.",
-            problem.index,
-            problem.log,
+            index=problem.index,
+            origin=problem.log,
         )
     if problem.fault == "bundle" and problem.file:
         return say("This copy is damaged or forged: verification failed at {path}.", problem.file)

@@ -135,8 +135,8 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
         raise Usage(
             "{file} has different headers from the file that {reading} was saved for: import it without "
             "--reading",
-            file.name,
-            path,
+            file=file.name,
+            reading=path,
         )
     fixed = {
         key: value
@@ -148,8 +148,8 @@ def _saved_answers(session: Session, path: Path, file: FileSheets) -> Answers:
             say(
                 "The period and subject saved in {path} are ignored. If they apply to this file too, add "
                 "{options}",
-                path,
-                _options(fixed),
+                path=path,
+                options=_options(fixed),
             )
         )
     return {key: value for key, value in saved.answers.items() if key not in fixed}
@@ -403,14 +403,16 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
     ):
         text = say(
             "Add --set columns={answer} to accept the suggested meanings of the columns: {options}",
-            EXACT,
-            _options(reading.suggested),
+            answer=EXACT,
+            options=_options(reading.suggested),
         )
         yield CellProblem(file=file, column="columns", text=text)
     for question in reading.questions:
         asked, name = worded(question, reading, preview.school, preview.today), key_text(question.key)
         text = say(
-            '{question} Add --set "{name}=..."', asked.text + ("" if asked.text[-1] in ".?" else "."), name
+            '{question} Add --set "{name}=..."',
+            question=asked.text + ("" if asked.text[-1] in ".?" else "."),
+            name=name,
         )
         if 0 < len(asked.choices) <= CHOICES_LISTED_MAX:
             text = f"{text} ({listed(asked.choices)})"
@@ -418,13 +420,18 @@ def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
     for rows in reading.unsure:
         options = ", ".join(pupil.local_id for pupil in rows.pupils) or "-"
         text = say(
-            '{question} Add --set "pupil:{about}=..." ({options})', _pupil_question(rows), rows.about, options
+            '{question} Add --set "pupil:{about}=..." ({options})',
+            question=_pupil_question(rows),
+            about=rows.about,
+            options=options,
         )
         yield CellProblem(file=rows.file, row=rows.rows[0], column="name", value=rows.name, text=text)
     for child in preview.enrolment.children if preview.enrolment else ():
         if child.is_open:
             text = say(
-                '{question} Add --set "enrol:{local_id}=..." (yes or -)', child.text, child.pupil.local_id
+                '{question} Add --set "enrol:{local_id}=..." (yes or -)',
+                question=child.text,
+                local_id=child.pupil.local_id,
             )
             yield child.row.problem("name", text)
 
@@ -445,7 +452,7 @@ def parse_answers(session: Session, assignments: Sequence[str], sheets: Sequence
         try:
             answers[question.key] = answer_to(worded(question, None, school, today), typed, school)
         except Usage as error:
-            raise Usage("--set {name}={text}: {why}", name, typed, str(error)) from None
+            raise Usage("--set {name}={text}: {why}", name=name, text=typed, why=str(error)) from None
     return answers
 
 
@@ -481,7 +488,10 @@ def _only_sheet(name: str, file: FileSheets) -> Answers:
     names = [sheet.name for sheet in file.sheets]
     if name and name not in names:
         raise Usage(
-            "{file} has no sheet {sheet}; its sheets are {sheets}", file.name, repr(name), ", ".join(names)
+            "{file} has no sheet {sheet}; its sheets are {sheets}",
+            file=file.name,
+            sheet=repr(name),
+            sheets=", ".join(names),
         )
     others = [number for number, other in enumerate(names, 1) if name and other != name]
     return {("table", f"{number}!"): NOTHING for number in others} | (

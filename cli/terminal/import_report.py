@@ -73,7 +73,11 @@ def rows_text(layout: Layout) -> str:
     grid, lines = layout.grid, layout.lines
     ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
     header = ", ".join(map(grid.row_name, layout.header))
-    return say("Rows of the header: {header}. Rows of pupils: {rows}.", header or "–", "–".join(ends) or "–")
+    return say(
+        "Rows of the header: {header}. Rows of pupils: {rows}.",
+        header=header or "–",
+        rows="–".join(ends) or "–",
+    )
 
 
 def column_text(column: Column, suggested: Answers) -> str:

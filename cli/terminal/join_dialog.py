@@ -139,8 +139,8 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
         raise Undone(
             "interrupted before {agency} was admitted. Its keys and its request are saved: to continue, "
             "type {command}",
-            config.agency,
-            f"pledger join{dir_words(config.directory)}",
+            agency=config.agency,
+            command=f"pledger join{dir_words(config.directory)}",
         ) from None
     return ledger
 
@@ -165,7 +165,7 @@ def _accept(
     joining.open_log(config, ledger, unlock(), now())
     output.show(
         _agency_value(config) | {"is_admitted": True, "version": newest.version},
-        say("{agency} has joined ledger {ledger}.", config.agency, config.ledger),
+        say("{agency} has joined ledger {ledger}.", agency=config.agency, ledger=config.ledger),
         say("Next: {command}", f"pledger node run{dir_words(config.directory)}"),
     )
 

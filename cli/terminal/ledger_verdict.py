@@ -95,7 +95,7 @@ def _check_usable(place: str, old: Audit) -> None:
     )
     if is_damaged or not logs or not all(log.is_whole for log in logs):
         raise VerificationError(
-            "{path} cannot be used with --since: {problem}", place, old.report.problems[0]
+            "{path} cannot be used with --since: {problem}", path=place, problem=old.report.problems[0]
         )
 
 

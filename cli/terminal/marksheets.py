@@ -50,9 +50,9 @@ def _parts_of(preview: ReturnedMarksheets) -> Iterator[Part]:
         yield f"{sheet.file}: {sheet.title}"
         yield "  " + say(
             "{new} to sign, {known} already recorded, {left} left out",
-            len(sheet.new),
-            sheet.known,
-            len(sheet.left_out),
+            new=len(sheet.new),
+            known=sheet.known,
+            left=len(sheet.left_out),
         )
         yield from (f"  {translated(remark)}" for remark in sheet.remarks)
     yield from plan_parts(preview.plan) if preview.sheets else ()

@@ -80,9 +80,9 @@ def check_same_agency(options: AgencyOptions, config: Config) -> None:
         raise Usage(
             "{directory} already contains agency {agency} at {url}: run the command without --agency and "
             "--url, or choose another --dir",
-            options.directory,
-            config.agency,
-            config.url,
+            directory=options.directory,
+            agency=config.agency,
+            url=config.url,
         )
 
 
@@ -118,7 +118,9 @@ def ask_networks(
         if (network := closed_network(url, own_url, networks)) is None:
             continue
         question = say(
-            "{url} is a private address. May this node connect to nodes in {network}?", url, network
+            "{url} is a private address. May this node connect to nodes in {network}?",
+            url=url,
+            network=network,
         )
         if output.is_attended() and output.ask_yes(question):
             networks.append(network)
@@ -128,8 +130,8 @@ def ask_networks(
             raise Usage(
                 "{url} is a private address, and a node connects only to private networks that you allow: "
                 "add --network {network}, or a larger network that contains all nodes",
-                url,
-                network,
+                url=url,
+                network=network,
             )
     return networks
 

@@ -70,16 +70,16 @@ def plan_parts(plan: ListPlan) -> Iterator[Part]:
     yield say(
         "Checked with the node: {new} new, {recorded} recorded already, {conflict} in conflict, {refused} "
         "refused.",
-        counts["new"] + restored,
-        counts["recorded"],
-        counts["conflict"],
-        counts["refused"] - len(plan.skipped) + counts["withdrawn"] - restored,
+        new=counts["new"] + restored,
+        recorded=counts["recorded"],
+        conflict=counts["conflict"],
+        refused=counts["refused"] - len(plan.skipped) + counts["withdrawn"] - restored,
     )
     if plan.skipped:
         erased = [draft.label for draft, verdict in plan.verdicts.pairs() if verdict.rule == ERASED]
         yield say(
             "{count} record is skipped, because the family had it erased: {labels}",
-            len(erased),
+            count=len(erased),
             labels=", ".join(map(say_label, erased[:KNOWN_SHOWN])),
             plural="{count} records are skipped, because the families had them erased: {labels}",
         )
@@ -157,8 +157,8 @@ def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items())
     plan = say(
         "{count} pupil to enrol, by class: {classes}",
-        len(enrolment.chosen),
-        classes,
+        count=len(enrolment.chosen),
+        classes=classes,
         plural="{count} pupils to enrol, by class: {classes}",
     )
     parts = [

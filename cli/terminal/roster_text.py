@@ -40,10 +40,10 @@ def describe_changes(previous: Roster, roster: Roster) -> list[str]:
         say(
             "Warning: {kind} is kept {after} months instead of {before}. Each node destroys older records "
             "{days} days after it sees this version.",
-            change.kind,
-            change.months_after,
-            change.months_before,
-            NOTICE_DAYS,
+            kind=change.kind,
+            after=change.months_after,
+            before=change.months_before,
+            days=NOTICE_DAYS,
         )
         for change in shortenings(previous.record_schema, roster.record_schema)
     ]
@@ -55,21 +55,28 @@ def _agency_changes(previous: Roster, roster: Roster) -> Iterator[str]:
     for name, title in roster.titles.items():
         url, old_url = (version.urls.get(name) or say("no address") for version in (roster, previous))
         if name not in previous.agencies:
-            yield say("Add agency {agency}: {title}, {url}.", name, title, url)
+            yield say("Add agency {agency}: {title}, {url}.", agency=name, title=title, url=url)
             continue
         if title != previous.titles[name]:
             yield say(
                 "Rename agency {agency}: families will read {title} instead of {before}.",
-                name,
-                title,
-                previous.titles[name],
+                agency=name,
+                title=title,
+                before=previous.titles[name],
             )
         if url != old_url:
-            yield say("Change the address of agency {agency}: {url} instead of {before}.", name, url, old_url)
+            yield say(
+                "Change the address of agency {agency}: {url} instead of {before}.",
+                agency=name,
+                url=url,
+                before=old_url,
+            )
     for name, end in roster.final_heads.items():
         if name in roster.agencies:
             yield say(
-                "Replace the root key of agency {agency}. Its log continues in era {era}.", name, end.next_era
+                "Replace the root key of agency {agency}. Its log continues in era {era}.",
+                agency=name,
+                era=end.next_era,
             )
         else:
             yield say("Remove agency {agency}.", name)
@@ -82,9 +89,9 @@ def _agency_changes(previous: Roster, roster: Roster) -> Iterator[str]:
             )
         yield say(
             "The present log of {agency} ends in era {era}, at size {size}. Later entries do not count.",
-            name,
-            end.head.era,
-            end.head.size,
+            agency=name,
+            era=end.head.era,
+            size=end.head.size,
         )
     kept = [name for name in roster.agencies if name in previous.agencies]
     if kept != [name for name in previous.agencies if name in roster.agencies]:
@@ -119,12 +126,15 @@ def _difference_lines(difference: Difference) -> Iterator[str]:
         case ["record_schema", "kinds", *kind, "readers" | "writers" as right], [str(role), str(purpose)]:
             yield say(_RIGHTS[right, is_added], role=role, kind=" / ".join(kind), purpose=purpose)
         case _ if is_added:
-            yield say("{place}: add {value}", _place(path), _in_words(after))
+            yield say("{place}: add {value}", place=_place(path), value=_in_words(after))
         case _ if is_removed:
-            yield say("{place}: remove {value}", _place(path), _in_words(before))
+            yield say("{place}: remove {value}", place=_place(path), value=_in_words(before))
         case _:
             yield say(
-                "{place}: {value} instead of {before}", _place(path), _in_words(after), _in_words(before)
+                "{place}: {value} instead of {before}",
+                place=_place(path),
+                value=_in_words(after),
+                before=_in_words(before),
             )
 
 
@@ -173,13 +183,20 @@ def ballot_lines(ballot: Ballot) -> list[str]:
     if ballot.is_carried:
         agencies = ", ".join(ballot.draft.agencies)
         return [
-            say("Version {version} of the roster is in force: {agencies}", version, agencies),
+            say(
+                "Version {version} of the roster is in force: {agencies}", version=version, agencies=agencies
+            ),
             say("The nodes apply it automatically. Make a backup now."),
         ]
     given = len(ballot.votes)
     missing = (name for name in voters(ballot.before, ballot.draft)[0] if name not in ballot.votes)
     return [
-        say("Version {version} of the roster has {given} of {needed} votes.", version, given, ballot.needed),
+        say(
+            "Version {version} of the roster has {given} of {needed} votes.",
+            version=version,
+            given=given,
+            needed=ballot.needed,
+        ),
         say(
             "The new roster takes effect when enough votes are in. Not voted yet: {voters}",
             voters_text(ballot.before, missing),

@@ -56,14 +56,14 @@ def _summary(name: str, saved: SavedRecords) -> str:
     if saved.inventory is None:
         return say(
             "{path}: all its records ({number}) are in the log; it has no inventory signed by the node",
-            name,
-            len(saved.records),
+            path=name,
+            number=len(saved.records),
         )
     return say(
         "{path}: all its records ({number}) are in the log; the node signed its inventory at log size {size}",
-        name,
-        len(saved.records),
-        saved.inventory.size,
+        path=name,
+        number=len(saved.records),
+        size=saved.inventory.size,
     )
 
 
@@ -79,8 +79,8 @@ def _accusation(conviction: Conviction) -> str:
     return say(
         "PROVEN FALSE: the inventory that the node signed in {path} omits {records}, which its log already "
         "contained",
-        conviction.file,
-        names,
+        path=conviction.file,
+        records=names,
     )
 
 

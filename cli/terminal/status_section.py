@@ -79,7 +79,7 @@ def node_section(url: str, status: NodeStatus) -> Section:
         line = say("The node at {url} is accepting entries.", url)
     else:
         reason = translated(restore_sentence(status.waiting, status.sentences))
-        line = say("The node at {url} is not accepting entries: {reason}", url, reason)
+        line = say("The node at {url} is not accepting entries: {reason}", url=url, reason=reason)
     return Section(
         value={"url": url, "is_recording": status.waiting is None, "node_problem": status.waiting},
         lines=[line],

@@ -103,7 +103,9 @@ class Branches:
         while head.era > 1:
             branch = self.holding(head)
             if branch is None or branch.kept is None:
-                raise MissingData("the first {size} entries of era {era} are missing", head.size, head.era)
+                raise MissingData(
+                    "the first {size} entries of era {era} are missing", size=head.size, era=head.era
+                )
             head = branch.kept
             history.append(head)
         return tuple(reversed(history))
@@ -175,7 +177,9 @@ class Branches:
     def _branch(self, head: Head) -> BranchReader:
         branch = self.holding(head)
         if branch is None:
-            raise MissingData("the first {size} entries of era {era} are missing", head.size, head.era)
+            raise MissingData(
+                "the first {size} entries of era {era} are missing", size=head.size, era=head.era
+            )
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
@@ -191,7 +195,9 @@ class Branches:
         root = branch.head.root if size == branch.head.size else branch.root_at(size)
         if root is None:
             raise MissingData(
-                "the root hash of the first {size} entries of era {era} is missing", size, branch.head.era
+                "the root hash of the first {size} entries of era {era} is missing",
+                size=size,
+                era=branch.head.era,
             )
         return root
 

@@ -112,8 +112,8 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     if small.origin != large.origin:
         raise Malformed(
             "the checkpoints cannot prove a fork: they belong to different logs, {origin} and {other_origin}",
-            repr(small.origin),
-            repr(large.origin),
+            origin=repr(small.origin),
+            other_origin=repr(large.origin),
         )
     if small.size == large.size:
         return (
@@ -256,7 +256,9 @@ def _encode_evidence(value: list[Any]) -> bytes:
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
         raise Malformed(
-            "the fork evidence is too large: {size} bytes, the limit is {most}", len(raw), EVIDENCE_BYTES_MAX
+            "the fork evidence is too large: {size} bytes, the limit is {most}",
+            size=len(raw),
+            most=EVIDENCE_BYTES_MAX,
         )
     return raw
 

@@ -26,8 +26,8 @@ def check_title(text: str) -> None:
     if len(text) > TITLE_CHARS_MAX or not _TITLE.fullmatch(text):
         raise Malformed(
             "{text} cannot be a name: write 1 to {most} visible characters in one line, with single spaces",
-            repr(text[: 2 * TITLE_CHARS_MAX]),
-            TITLE_CHARS_MAX,
+            text=repr(text[: 2 * TITLE_CHARS_MAX]),
+            most=TITLE_CHARS_MAX,
         )
 
 

@@ -57,7 +57,9 @@ def make_leaf(entry: Entry, *, prev: bytes, received_hour: int) -> Leaf:
     raw = codec.encode(fields)
     if len(raw) > ENTRY_BYTES_MAX:
         raise Malformed(
-            "the entry is too large for the log: {size} bytes, the limit is {most}", len(raw), ENTRY_BYTES_MAX
+            "the entry is too large for the log: {size} bytes, the limit is {most}",
+            size=len(raw),
+            most=ENTRY_BYTES_MAX,
         )
     return _checked_leaf(raw, prev, received_hour, entry)
 

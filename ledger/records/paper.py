@@ -210,8 +210,8 @@ def _check_signed_on(text: str, first: Envelope) -> None:
     if not -1 <= (first.day - signed_on).days <= DAYS_ON_PAPER:  # the local date can be a day ahead of UTC
         raise Malformed(
             "the form was signed on {day}, and is valid for {count} days: the family must sign a new one",
-            text,
-            DAYS_ON_PAPER,
+            day=text,
+            count=DAYS_ON_PAPER,
         )
 
 

@@ -52,7 +52,9 @@ class Checkpoint:
             raise Malformed("a checkpoint's size must be from 0 to 2^63-1")
         if len(self.root) != HASH_BYTES:
             raise Malformed(
-                "expected a checkpoint root of {wanted} bytes, got {size}", HASH_BYTES, len(self.root)
+                "expected a checkpoint root of {wanted} bytes, got {size}",
+                wanted=HASH_BYTES,
+                size=len(self.root),
             )
 
 
@@ -96,8 +98,8 @@ def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, No
     if checkpoint.origin != verifier.name:
         raise VerificationError(
             "the checkpoint is signed by the key of {verifier}, but belongs to {origin}",
-            repr(verifier.name),
-            repr(checkpoint.origin[:80]),
+            verifier=repr(verifier.name),
+            origin=repr(checkpoint.origin[:80]),
         )
     return checkpoint, note
 
@@ -117,5 +119,5 @@ def parse_hash(text: str) -> bytes:
     """Return the hash that a base64 text encodes; raise `Malformed` unless there are exactly 32 bytes."""
     data = decode_base64(text)
     if len(data) != HASH_BYTES:
-        raise Malformed("expected a hash of {wanted} bytes, got {size}", HASH_BYTES, len(data))
+        raise Malformed("expected a hash of {wanted} bytes, got {size}", wanted=HASH_BYTES, size=len(data))
     return data

@@ -66,8 +66,8 @@ def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteV
     if (line.name, line.key_id) != (verifier.name, verifier.key_id):
         raise VerificationError(
             "the signature line of {line} was not made with the key {verifier}",
-            repr(line.name),
-            repr(verifier.name),
+            line=repr(line.name),
+            verifier=repr(verifier.name),
         )
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]

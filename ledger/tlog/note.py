@@ -81,15 +81,15 @@ class NoteVerifier:
         if self.type not in (TYPE_ED25519, TYPE_COSIGNATURE):
             raise Malformed(
                 "key {value} has the unsupported type {type}: expected 1 or 4 (Ed25519)",
-                repr(self.name),
-                self.type,
+                value=repr(self.name),
+                type=self.type,
             )
         if len(self.public_key) != KEY_BYTES:
             raise Malformed(
                 "key {value} has {size} bytes, expected {wanted}",
-                repr(self.name),
-                len(self.public_key),
-                KEY_BYTES,
+                value=repr(self.name),
+                size=len(self.public_key),
+                wanted=KEY_BYTES,
             )
         hashed = sha256(self.name.encode() + b"\n" + bytes([self.type]) + self.public_key)
         object.__setattr__(self, "key_id", hashed.digest()[:KEY_ID_BYTES])
@@ -133,9 +133,9 @@ def parse_vkey(vkey: str) -> NoteVerifier:
     if verifier.key_id.hex() != key_id:
         raise Malformed(
             "verifier key {name} has the wrong key id: expected {key_id}, got {other_key_id}",
-            repr(name),
-            verifier.key_id.hex(),
-            key_id,
+            name=repr(name),
+            key_id=verifier.key_id.hex(),
+            other_key_id=key_id,
         )
     return verifier
 
@@ -201,7 +201,9 @@ def parse_note(data: bytes) -> Note:
     """Return the note in ``data``, with unchecked signatures; raise `Malformed` if ``data`` is not a note."""
     if len(data) > NOTE_BYTES_MAX:
         raise Malformed(
-            "the signed note is too large: {size} bytes, the limit is {most}", len(data), NOTE_BYTES_MAX
+            "the signed note is too large: {size} bytes, the limit is {most}",
+            size=len(data),
+            most=NOTE_BYTES_MAX,
         )
     try:
         whole = data.decode()
@@ -214,7 +216,9 @@ def parse_note(data: bytes) -> Note:
     lines = signatures[:-1].split("\n")
     if len(lines) > SIGNATURE_LINES_MAX:
         raise Malformed(
-            "the signed note has {size} signature lines, the limit is {most}", len(lines), SIGNATURE_LINES_MAX
+            "the signed note has {size} signature lines, the limit is {most}",
+            size=len(lines),
+            most=SIGNATURE_LINES_MAX,
         )
     return Note(text=text + "\n", lines=tuple(parse_line(line) for line in lines))
 

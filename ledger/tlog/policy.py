@@ -59,7 +59,7 @@ def parse_policy(text: str) -> Policy:
             if words:
                 reader.add_line(words)
         except Malformed as error:
-            raise Malformed("witness policy line {number}: {problem}", number, error) from None
+            raise Malformed("witness policy line {number}: {problem}", number=number, problem=error) from None
     if reader.quorum is None:
         raise Malformed("the witness policy has no quorum line")
     return Policy(
@@ -159,5 +159,7 @@ def _needed(word: str, members: int) -> int:
     if word in ("all", "any"):
         return members if word == "all" else 1
     if not (word.isascii() and word.isdigit() and len(word) <= 4) or not 1 <= int(word) <= members:
-        raise Malformed("expected all, any, or a number from 1 to {members}, got {word}", members, repr(word))
+        raise Malformed(
+            "expected all, any, or a number from 1 to {members}, got {word}", members=members, word=repr(word)
+        )
     return int(word)

@@ -52,8 +52,8 @@ class TlogProof:
         if len(self.hashes) > PROOF_HASHES_MAX or any(len(part) != HASH_BYTES for part in self.hashes):
             raise Malformed(
                 "a proof must have at most {most} hashes, of {wanted} bytes each",
-                PROOF_HASHES_MAX,
-                HASH_BYTES,
+                most=PROOF_HASHES_MAX,
+                wanted=HASH_BYTES,
             )
         _check_checkpoint(self.checkpoint)
 
@@ -81,7 +81,7 @@ def parse_proof(data: bytes) -> TlogProof:
     """Return the proof in ``data``; raise `Malformed` if the form is wrong. Nothing is proven yet."""
     if len(data) > PROOF_BYTES_MAX:
         raise Malformed(
-            "the proof is too large: {size} bytes, the limit is {most}", len(data), PROOF_BYTES_MAX
+            "the proof is too large: {size} bytes, the limit is {most}", size=len(data), most=PROOF_BYTES_MAX
         )
     head, _, checkpoint = data.partition(b"\n\n")
     if not head.isascii():

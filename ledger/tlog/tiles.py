@@ -44,9 +44,13 @@ class Tile:
 
     def __post_init__(self) -> None:
         if self.level is not None and not 0 <= self.level <= LEVEL_MAX:
-            raise Malformed("a tile's level must be from 0 to {most}, got {level}", LEVEL_MAX, self.level)
+            raise Malformed(
+                "a tile's level must be from 0 to {most}, got {level}", most=LEVEL_MAX, level=self.level
+            )
         if not 0 <= self.index <= INDEX_MAX or not 1 <= self.width <= TILE_WIDTH:
-            raise Malformed("a tile's index {index} or width {width} is out of range", self.index, self.width)
+            raise Malformed(
+                "a tile's index {index} or width {width} is out of range", index=self.index, width=self.width
+            )
 
 
 def format_path(tile: Tile) -> str:
@@ -72,7 +76,9 @@ def parse_path(path: str) -> Tile:
     )
     if format_path(tile) != path:
         raise Malformed(
-            "tile path {path} is not canonical: expected {other_path}", repr(path), repr(format_path(tile))
+            "tile path {path} is not canonical: expected {other_path}",
+            path=repr(path),
+            other_path=repr(format_path(tile)),
         )
     return tile
 
@@ -139,8 +145,8 @@ def encode_bundle(entries: Sequence[bytes]) -> bytes:
         if len(entry) > ENTRY_BYTES_MAX:
             raise Malformed(
                 "an entry is too large for a bundle: {size} bytes, the limit is {most}",
-                len(entry),
-                ENTRY_BYTES_MAX,
+                size=len(entry),
+                most=ENTRY_BYTES_MAX,
             )
         parts += (len(entry).to_bytes(2), entry)
     return b"".join(parts)
@@ -159,7 +165,9 @@ def decode_bundle(data: bytes, count: int) -> list[bytes]:
         entries.append(data[start:at])
     if len(entries) < count or at != len(data):
         raise Malformed(
-            "the bundle of {size} bytes does not contain exactly {other_size} entries", len(data), count
+            "the bundle of {size} bytes does not contain exactly {other_size} entries",
+            size=len(data),
+            other_size=count,
         )
     return entries
 
@@ -170,9 +178,9 @@ def split_tile(data: bytes, width: int) -> list[bytes]:
     if len(data) != width * HASH_BYTES:
         raise Malformed(
             "a tile of width {width} must have {other_width} bytes, got {size}",
-            width,
-            width * HASH_BYTES,
-            len(data),
+            width=width,
+            other_width=width * HASH_BYTES,
+            size=len(data),
         )
     return [data[at : at + HASH_BYTES] for at in range(0, len(data), HASH_BYTES)]
 
@@ -209,8 +217,8 @@ def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes,
     if len(left) != len(right):
         raise Malformed(
             "expected the same number of hashes from both trees, got {size} and {other_size}",
-            len(left),
-            len(right),
+            size=len(left),
+            other_size=len(right),
         )
     if parents is not None and (root_of(left), root_of(right)) != parents:
         raise VerificationError("a tile does not match its hash in the parent tile")
@@ -223,4 +231,4 @@ def _equal_prefix(left: list[bytes], right: list[bytes]) -> int:
 
 def _check_width(width: int) -> None:
     if not 1 <= width <= TILE_WIDTH:
-        raise Malformed("a tile's width must be from 1 to {most}, got {width}", TILE_WIDTH, width)
+        raise Malformed("a tile's width must be from 1 to {most}, got {width}", most=TILE_WIDTH, width=width)

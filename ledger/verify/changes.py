@@ -66,20 +66,31 @@ def log_changes(before: Mapping[str, LogCounts], after: Mapping[str, LogCounts])
     for agency, new in after.items():
         old = before.get(agency, LogCounts())
         if new.era > old.era:
-            yield LedgerChange("era", Sentence("{agency}: a repair has opened era {era}", agency, new.era))
+            yield LedgerChange(
+                "era", Sentence("{agency}: a repair has opened era {era}", agency=agency, era=new.era)
+            )
         if (count := new.entries - old.entries) > 0:
-            yield LedgerChange("entries", Sentence("{agency}: new entries: {number}", agency, count))
+            yield LedgerChange(
+                "entries", Sentence("{agency}: new entries: {number}", agency=agency, number=count)
+            )
         elif count < 0:
             yield LedgerChange(
                 "entries",
-                Sentence("{agency}: entries that are no longer part of the log: {number}", agency, -count),
+                Sentence(
+                    "{agency}: entries that are no longer part of the log: {number}",
+                    agency=agency,
+                    number=-count,
+                ),
             )
         if (count := new.grants - old.grants) > 0:
             yield LedgerChange(
-                "grants", Sentence("{agency}: new grants of the right to write: {number}", agency, count)
+                "grants",
+                Sentence("{agency}: new grants of the right to write: {number}", agency=agency, number=count),
             )
         if (count := new.revocations - old.revocations) > 0:
-            yield LedgerChange("revocations", Sentence("{agency}: revoked keys: {number}", agency, count))
+            yield LedgerChange(
+                "revocations", Sentence("{agency}: revoked keys: {number}", agency=agency, number=count)
+            )
         if new.cards > old.cards > 0:
             yield LedgerChange("card", Sentence("{agency}: new keys or addresses", agency))
 
@@ -94,7 +105,8 @@ def roster_changes(rosters: Sequence[Roster], known: int) -> Iterator[LedgerChan
                 changes.append(LedgerChange("roster", f"{found.path}: {old} → {new}"))
         for change in changes:
             yield LedgerChange(
-                change.code, Sentence("roster version {version}: {change}", after.version, change.text)
+                change.code,
+                Sentence("roster version {version}: {change}", version=after.version, change=change.text),
             )
 
 
@@ -105,9 +117,13 @@ def _shortened(value: str | None) -> str:
 def _member_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
     for name in {**before.agencies, **after.agencies}:
         if name not in before.agencies:
-            yield LedgerChange("agency", Sentence("{title} ({agency}) has joined", after.titles[name], name))
+            yield LedgerChange(
+                "agency", Sentence("{title} ({agency}) has joined", title=after.titles[name], agency=name)
+            )
         elif name not in after.agencies:
-            yield LedgerChange("agency", Sentence("{title} ({agency}) has left", before.titles[name], name))
+            yield LedgerChange(
+                "agency", Sentence("{title} ({agency}) has left", title=before.titles[name], agency=name)
+            )
 
 
 def _schema_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
@@ -122,5 +138,8 @@ def _schema_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
         for role, purpose in kind.readers:
             if name not in old or (role, purpose) not in old[name].readers:
                 yield LedgerChange(
-                    "reader", Sentence("{role} may now read {kind}, for {purpose}", role, name, purpose)
+                    "reader",
+                    Sentence(
+                        "{role} may now read {kind}, for {purpose}", role=role, kind=name, purpose=purpose
+                    ),
                 )

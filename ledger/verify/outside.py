@@ -73,5 +73,5 @@ def _violations(log: LogVerifier, policy: Policy) -> Iterator[Violation]:
         )
     sizes = [parse_checkpoint(signed.text).size for signed in log.notes if has_quorum(policy, signed)]
     if (size := max(sizes, default=0)) < log.end:
-        text = Sentence("outside witnesses have cosigned {size} of {end} entries", size, log.end)
+        text = Sentence("outside witnesses have cosigned {size} of {end} entries", size=size, end=log.end)
         yield violation("log.unwitnessed", text)

@@ -52,7 +52,7 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
                 files[name] = read_file(source, path)
             except (Malformed, MissingData) as error:
                 rule = "tree.limit" if isinstance(error, Malformed) else "roster.missing"
-                text = Sentence("roster version {version}: {problem}", version, error)
+                text = Sentence("roster version {version}: {problem}", version=version, problem=error)
                 return rosters, [violation(rule, text, file=name)]
         raw, signatures = files.values()
         if raw is None and signatures is None and version > 1:
@@ -107,26 +107,32 @@ def _judge_roster(
     if not rosters and roster_hash(raw) != ledger_id:
         text = Sentence(
             "{name}.json belongs to ledger {ledger}; you asked for {ledger_id}",
-            name,
-            roster_hash(raw).hex(),
-            ledger_id.hex(),
+            name=name,
+            ledger=roster_hash(raw).hex(),
+            ledger_id=ledger_id.hex(),
         )
         return violation("roster.ledger_id", text, file=f"{name}.json")
     try:
         roster = parse_roster(raw)
     except Malformed as error:
-        return violation("roster.form", Sentence("{name}.json: {problem}", name, error), file=f"{name}.json")
+        return violation(
+            "roster.form", Sentence("{name}.json: {problem}", name=name, problem=error), file=f"{name}.json"
+        )
     try:
         if rosters:
             check_chain(rosters[-1], roster, former)
     except LedgerError as error:
-        return violation("roster.chain", Sentence("{name}.json: {problem}", name, error), file=f"{name}.json")
+        return violation(
+            "roster.chain", Sentence("{name}.json: {problem}", name=name, problem=error), file=f"{name}.json"
+        )
     try:
         if rosters:
             check_next(rosters[-1], roster, signatures)
         else:
             check_first(roster, signatures)
     except LedgerError as error:
-        text = Sentence("{name}.note does not have valid signatures for {name}.json: {problem}", name, error)
+        text = Sentence(
+            "{name}.note does not have valid signatures for {name}.json: {problem}", name=name, problem=error
+        )
         return violation("roster.quorum", text, file=f"{name}.note")
     return roster

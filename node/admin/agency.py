@@ -140,8 +140,8 @@ def check_port(plan: AgencyPlan) -> None:
     except StoreError:
         raise StoreError(
             "a node cannot listen on {host}:{port} of this machine: choose another --url or --listen",
-            config.host,
-            config.port,
+            host=config.host,
+            port=config.port,
         ) from None
 
 

@@ -325,4 +325,4 @@ def _run(*command: str) -> None:
     with disk_errors(Path(command[0])):
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise StoreError("{path}: {problem}", command[0], done.stderr.strip())
+        raise StoreError("{path}: {problem}", path=command[0], problem=done.stderr.strip())

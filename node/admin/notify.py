@@ -91,6 +91,6 @@ def _run(command: Sequence[str], text: str, directory: Path) -> None:
         )
     raise StoreError(
         "nobody was notified, because {program} failed ({problem}): check notify in node.toml",
-        command[0],
-        problem,
+        program=command[0],
+        problem=problem,
     )

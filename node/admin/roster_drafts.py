@@ -113,15 +113,15 @@ def next_roster(
     if foreign := sorted({file.ledger for file in changes.public} - {before.ledger}):
         raise Usage(
             "one agency.json belongs to ledger {strange}, but this ledger is {ledger}",
-            foreign[0],
-            before.ledger,
+            strange=foreign[0],
+            ledger=before.ledger,
         )
     if unknown := sorted(set(leaving) - set(before.agencies)):
         raise Usage(
             "--leave {unknown}: there is no such agency in roster version {version}, which lists {agencies}",
-            unknown[0],
-            before.version,
-            ", ".join(before.agencies),
+            unknown=unknown[0],
+            version=before.version,
+            agencies=", ".join(before.agencies),
         )
     agencies = {
         name: key for name, key in {**before.agencies, **changes.roots}.items() if name not in leaving
@@ -184,8 +184,8 @@ def check_retention(previous: Roster, roster: Roster, *, may_shorten: bool) -> N
         raise Usage(
             "version {version} shortens the retention of records (in months: {changes}), so every agency "
             "would destroy older records. If you intend that, add --shorten-retention",
-            roster.version,
-            "; ".join(f"{one.kind}: {one.months_before} -> {one.months_after}" for one in changes),
+            version=roster.version,
+            changes="; ".join(f"{one.kind}: {one.months_before} -> {one.months_after}" for one in changes),
         )
 
 
@@ -196,7 +196,9 @@ def read_record_schema(source: str) -> dict[str, Any]:
     path = Path(source)
     if not is_file(path):
         raise Usage(
-            "{source} is not a file. Give a file or one of: {countries}", source, ", ".join(COUNTRIES)
+            "{source} is not a file. Give a file or one of: {countries}",
+            source=source,
+            countries=", ".join(COUNTRIES),
         )
     value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
     if not isinstance(value, dict):
@@ -205,8 +207,8 @@ def read_record_schema(source: str) -> dict[str, Any]:
     if isinstance(kinds, dict) and (missing := [name for name in NEEDED_KINDS if name not in kinds]):
         raise Malformed(
             "{path}: the program needs these kinds too: {kinds}. Copy them from a drafted roster",
-            path,
-            ", ".join(missing),
+            path=path,
+            kinds=", ".join(missing),
         )
     return value
 
@@ -221,8 +223,8 @@ def _check_titles_kept(before: Roster, changes: DraftChanges, ended: Sequence[st
             raise Usage(
                 "{name} cannot change its title and its root key at the same time: put the title {title} in "
                 "its agency.json",
-                name,
-                repr(before.titles[name]),
+                name=name,
+                title=repr(before.titles[name]),
             )
 
 
@@ -249,8 +251,8 @@ def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery
     if fetched is None:
         raise MissingData(
             "{url} has no checkpoint of {origin}: name a node that has one with --head-from",
-            place.url,
-            origin,
+            url=place.url,
+            origin=origin,
         )
     head = Head(origin.era, fetched[1].size, fetched[1].root)
     return LogEnd(head=head, next_era=max(newest, origin.era) + 1)

@@ -208,7 +208,7 @@ def _is_file_of(path: Path, key: bytes) -> bool:
 
 def _sheet_text(plan: AgencyPlan, passphrases: Mapping[str, str]) -> str:
     paragraphs = [
-        say("Passphrases of agency {agency} in ledger {ledger}", plan.agency, plan.ledger),
+        say("Passphrases of agency {agency} in ledger {ledger}", agency=plan.agency, ledger=plan.ledger),
         *(f"{what}\n    {passphrase}" for what, passphrase in passphrases.items()),
         say("Print this sheet, put it into a safe apart from the key files, and delete the file."),
         say("If these passphrases are lost, nobody can recover them."),

@@ -33,9 +33,9 @@ class NotFetched(StoreError):
             "TweetNaCl could not be downloaded: {problem}. Without it the families' page works only in "
             "browsers of 2025 or later. Run this command again when npm works, or add --tweetnacl FILE, "
             "with {name} from the npm package {package}",
-            problem,
-            tweetnacl.FILE.name,
-            tweetnacl.PACKAGE,
+            problem=problem,
+            name=tweetnacl.FILE.name,
+            package=tweetnacl.PACKAGE,
         )
 
 
@@ -54,9 +54,9 @@ def plan_tweetnacl(source: Path | None, root: Path = Path("/")) -> list[InstallS
         raise VerificationError(
             "{source}: this is not {name} from the npm package {package}, because it has another hash; "
             "nothing was changed",
-            source or NPM,
-            tweetnacl.FILE.name,
-            tweetnacl.PACKAGE,
+            source=source or NPM,
+            name=tweetnacl.FILE.name,
+            package=tweetnacl.PACKAGE,
         )
     return [] if is_installed else [InstallStep(f"write {target}", partial(_write, target, script))]
 

@@ -24,9 +24,9 @@ def bind(host: str, port: int) -> socket.socket:
         raise StoreError(
             "cannot listen on {host}:{port}: {reason}; stop the program that uses this port (this node may "
             "be running already), or change `listen` in node.toml",
-            host,
-            port,
-            reason,
+            host=host,
+            port=port,
+            reason=reason,
         ) from None
 
 

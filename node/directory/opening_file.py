@@ -26,7 +26,7 @@ def load_opening(directory: Path) -> Entry:
         raw = path.read_bytes()
     except OSError as error:
         raise StoreError(
-            "{path}: {strerror}: run `pledger roster finish` first", path, error.strerror
+            "{path}: {strerror}: run `pledger roster finish` first", path=path, strerror=error.strerror
         ) from None
     return parse_entry_file(raw, str(path))
 
@@ -50,9 +50,9 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     if (named.ledger, named.agency) != (origin.ledger, origin.agency):
         raise Malformed(
             "{path}: this is the first entry of the log {named}, but this node belongs to {agency}",
-            path.name,
-            named,
-            origin.agency,
+            path=path.name,
+            named=named,
+            agency=origin.agency,
         )
     return entry if named.era > origin.era else None
 

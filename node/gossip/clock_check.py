@@ -167,8 +167,8 @@ def check_sender(sent_s: float | None, now_ms: int) -> None:
     raise StoreError(
         "this node's clock shows {here} (UTC), but the sender's clock shows {there}, and no other clock "
         "confirms either time: correct the clock that is wrong",
-        here,
-        _time_text(sent_s),
+        here=here,
+        there=_time_text(sent_s),
     )
 
 
@@ -179,5 +179,5 @@ def _time_text(time_s: float) -> str:
 def _offset_text(agency: str, offset_s: float) -> str:
     hours = f"{abs(offset_s) / 3600:.0f}"
     if offset_s > 0:
-        return Sentence("the clock of {agency} is {hours} hours ahead", agency, hours)
-    return Sentence("the clock of {agency} is {hours} hours behind", agency, hours)
+        return Sentence("the clock of {agency} is {hours} hours ahead", agency=agency, hours=hours)
+    return Sentence("the clock of {agency} is {hours} hours behind", agency=agency, hours=hours)

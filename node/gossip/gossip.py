@@ -175,7 +175,9 @@ class Gossip:
                 answer = await self._client.drive(agency, lambda: fetch_head_list(since, wait_s))
         except TimeoutError:
             raise Unreachable(
-                "{agency} did not answer within {seconds} s", agency, f"{wait_s + ANSWER_TIMEOUT_S:.0f}"
+                "{agency} did not answer within {seconds} s",
+                agency=agency,
+                seconds=f"{wait_s + ANSWER_TIMEOUT_S:.0f}",
             ) from None
         if answer is None:
             return False
@@ -247,7 +249,9 @@ class Gossip:
         raw, signatures = [await self._client.drive(agency, partial(fetch_file, path)) for path in paths]
         if raw is None or signatures is None:
             raise MissingData(
-                "{agency} announced roster version {version}, but did not provide it", agency, version
+                "{agency} announced roster version {version}, but did not provide it",
+                agency=agency,
+                version=version,
             )
         return raw, signatures
 

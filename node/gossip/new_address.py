@@ -104,7 +104,11 @@ class AddressExchange:
                     await self._offer(agency, move, newest)
             fault.note(None)
         except TimeoutError:
-            fault.note(Unreachable("{agency} did not answer within {seconds} s", agency, f"{ANSWER_S:.0f}"))
+            fault.note(
+                Unreachable(
+                    "{agency} did not answer within {seconds} s", agency=agency, seconds=f"{ANSWER_S:.0f}"
+                )
+            )
         except LedgerError as error:
             fault.note(error)
 

@@ -134,7 +134,9 @@ class OutsideWitnesses:
             witness.failure = MissingData("the request timed out")
         except LedgerError as error:
             witness.failure = error
-        witness.logged.note(witness.failure and MissingData("{name}: {problem}", name, witness.failure))
+        witness.logged.note(
+            witness.failure and MissingData("{name}: {problem}", name=name, problem=witness.failure)
+        )
         if witness.failure is None:
             self._backoff.clear((checkpoint.origin, name))
         else:

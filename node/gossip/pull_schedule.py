@@ -253,7 +253,10 @@ class Pulls:
                     new = await self._pull_log(agency, origin, bundles)
         except TimeoutError:
             too_slow = Unreachable(
-                "{agency} did not send {origin} within {seconds} s", agency, origin, f"{PULL_TIMEOUT_S:.0f}"
+                "{agency} did not send {origin} within {seconds} s",
+                agency=agency,
+                origin=origin,
+                seconds=f"{PULL_TIMEOUT_S:.0f}",
             )
             self._fail(pair, too_slow, until_answered=until_answered)
         except LedgerError as error:

@@ -70,8 +70,8 @@ class Keyring:
                 "the node has not loaded the {use} key {public_key}… that the agency's card lists: restart "
                 "the node. If this error remains, put the key file with that key in keys/node.key and "
                 "restart again",
-                use,
-                public_key.hex()[:16],
+                use=use,
+                public_key=public_key.hex()[:16],
             )
 
     def check_card(self, card: Card) -> None:
@@ -83,8 +83,8 @@ class Keyring:
             raise Conflict(
                 "card {number} lists a new {lacking} key that this node has not loaded: restart the node so "
                 "that it reads its key file, then send the card again",
-                card.number,
-                ", ".join(missing),
+                number=card.number,
+                lacking=", ".join(missing),
             )
 
 

@@ -224,8 +224,8 @@ class KeyStore:
         if len(pseudonym) != PSEUDONYM_BYTES:
             raise Malformed(
                 "a pseudonym must have {wanted} bytes, but this one has {size}",
-                PSEUDONYM_BYTES,
-                len(pseudonym),
+                wanted=PSEUDONYM_BYTES,
+                size=len(pseudonym),
             )
         mac = self._pseudonym_mac.copy()
         mac.update(pseudonym)
@@ -240,8 +240,8 @@ class KeyStore:
         if len(pseudonym) != PSEUDONYM_BYTES:
             raise Malformed(
                 "a pseudonym must have {wanted} bytes, but this one has {size}",
-                PSEUDONYM_BYTES,
-                len(pseudonym),
+                wanted=PSEUDONYM_BYTES,
+                size=len(pseudonym),
             )
         mac = self._identity_mac.copy()
         mac.update(pseudonym + identity)
@@ -408,8 +408,8 @@ class KeyStore:
             raise Damaged(
                 "{path}: row {row} contains the keys of another row, so the file was tampered with; restore "
                 "a backup",
-                self.database.path,
-                row,
+                path=self.database.path,
+                row=row,
             )
         return opened
 

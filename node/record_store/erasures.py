@@ -88,7 +88,7 @@ class ErasureJournal:
         """Raise `Damaged` for a damaged line, or if the journal lacks a database's position ``applied``."""
         for number, line in enumerate(self._lines(), 1):
             if not (_is_whole(line.removesuffix(b"\n") + b"\n") or _TORN_LINE.fullmatch(line)):
-                raise Damaged("{path}: line {number} is damaged", self._path, number)
+                raise Damaged("{path}: line {number} is damaged", path=self._path, number=number)
         if applied is not None and self.position_at(applied.position) != applied:
             raise Damaged(
                 "{path}: the file does not list all erasures that the node has carried out", self._path

@@ -64,7 +64,9 @@ class WrappingKeys:
         """Use the file at ``path``. The file is read by `load`."""
         if len(master_key) != KEY_BYTES:
             raise Malformed(
-                "a master key must have {wanted} bytes, but this one has {size}", KEY_BYTES, len(master_key)
+                "a master key must have {wanted} bytes, but this one has {size}",
+                wanted=KEY_BYTES,
+                size=len(master_key),
             )
         self.master = master_key
         self.path = path

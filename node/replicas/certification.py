@@ -58,10 +58,10 @@ def check_history(checkpoint: Checkpoint, root: bytes) -> None:
         raise VerificationError(
             "{origin}: the log's key has signed two histories: the checkpoint of size {size} has root hash "
             "{root}, but the stored entries have {other_root}",
-            checkpoint.origin,
-            checkpoint.size,
-            checkpoint.root.hex(),
-            root.hex(),
+            origin=checkpoint.origin,
+            size=checkpoint.size,
+            root=checkpoint.root.hex(),
+            other_root=root.hex(),
         )
 
 

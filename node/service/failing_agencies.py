@@ -66,10 +66,10 @@ def _failure_of(node: Node, agency: str, hour: int, *, is_forked: bool) -> Faili
             since = min(since, state.hour)
         elif outage.last_ms - outage.since_ms < SILENT_MS:
             return None
-        text = Sentence("{agency} has not answered since {hour} UTC", agency, hour_text(since))
+        text = Sentence("{agency} has not answered since {hour} UTC", agency=agency, hour=hour_text(since))
         return FailingAgency(agency, "silent", text)
     delay = node.witnessing.delays.get(agency)
     if delay is not None and hour - (since := delay.since_ms // HOUR_MS) >= STALE_HOURS:
-        text = Sentence("{agency} has not cosigned since {hour} UTC", agency, hour_text(since))
+        text = Sentence("{agency} has not cosigned since {hour} UTC", agency=agency, hour=hour_text(since))
         return FailingAgency(agency, "not_cosigning", text)
     return None

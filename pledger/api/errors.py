@@ -29,7 +29,9 @@ def public_errors(**arguments: str) -> Iterator[None]:
         raise Rejected(problems) from None
     except ProblemAnswer as error:
         if not is_refusal(error.problem.status):
-            raise Unreachable("{code}: {detail}", error.problem.code, error.problem.detail) from error
+            raise Unreachable(
+                "{code}: {detail}", code=error.problem.code, detail=error.problem.detail
+            ) from error
         raise Rejected([Problem(index=None, code=error.problem.code, text=error.problem.detail)]) from None
     except LedgerError as error:
         exported = next(base for base in type(error).__mro__ if base.__name__ in exported_names)

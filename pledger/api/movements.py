@@ -50,8 +50,8 @@ def draft_moves(
             text = Sentence(
                 "the pupil would go from year {old} to year {new}, but pupils normally move up by one year, "
                 "once in a school year",
-                pupil.level,
-                level,
+                old=pupil.level,
+                new=level,
             )
             drafted.problems.append(row.problem(LOCAL_ID, text, UNUSUAL_MOVE))
         else:
@@ -92,6 +92,6 @@ def _numbered(draft: Draft, row: Row) -> Draft:
 def _has_left(row: Row, pupil: Pupil) -> CellProblem:
     return row.problem(
         LOCAL_ID,
-        Sentence("pupil {local_id} has left the school ({left})", pupil.local_id, pupil.left),
+        Sentence("pupil {local_id} has left the school ({left})", local_id=pupil.local_id, left=pupil.left),
         PUPIL_LEFT,
     )

@@ -93,8 +93,8 @@ class Rejected(LedgerError):
         reason = f"{where}: {first.text} ({first.code})".removeprefix(": ")
         super().__init__(
             "{count} problem: {reason}",
-            len(self.problems),
-            reason,
+            count=len(self.problems),
+            reason=reason,
             plural="{count} problems; the first: {reason}",
         )
 

@@ -43,7 +43,9 @@ class Unforeseen(LedgerError):
 
     def __init__(self, error: BaseException) -> None:
         super().__init__(
-            "An internal error occurred ({error}, {where})", type(error).__name__, _calls(error)[-1]
+            "An internal error occurred ({error}, {where})",
+            error=type(error).__name__,
+            where=_calls(error)[-1],
         )
 
 

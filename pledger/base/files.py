@@ -66,7 +66,7 @@ def disk_errors(path: Path) -> Iterator[None]:
     except OSError as error:
         reason = error.strerror or str(error) or type(error).__name__
         advice = _ADVICE.get(error.errno or 0, Sentence("check the disk and the folder"))
-        raise StoreError("{path}: {reason}; {advice}", path, reason, advice) from error
+        raise StoreError("{path}: {reason}; {advice}", path=path, reason=reason, advice=advice) from error
 
 
 def is_present(path: Path) -> bool:
@@ -291,8 +291,8 @@ def read_file(path: Path, *, bytes_max: int) -> bytes:
         raise StoreError(
             "{path}: the file is larger than {count} bytes, so it cannot be the expected file; check the "
             "path",
-            path,
-            bytes_max,
+            path=path,
+            count=bytes_max,
         )
     return data
 
@@ -311,8 +311,8 @@ def parse_toml(data: bytes) -> dict[str, Any]:
             if _LONG_KEY.search(line):
                 raise Malformed(
                     "a setting's name contains more than {count} dots in line {number}: shorten the name",
-                    TOML_POINTS_MAX,
-                    number,
+                    count=TOML_POINTS_MAX,
+                    number=number,
                 )
         return tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits

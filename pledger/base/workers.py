@@ -127,7 +127,9 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
     try:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
     except (OSError, ValueError, TimeoutError) as error:
-        raise MissingData("no Dask scheduler answers at {address}: {reason}", address, error) from None
+        raise MissingData(
+            "no Dask scheduler answers at {address}: {reason}", address=address, reason=error
+        ) from None
     with client:
         _check_workers(client, address)
         yield judging_by(client.get_executor(pure=False, retries=RETRIES))
@@ -144,5 +146,7 @@ def _check_workers(client: Client, address: str) -> None:
     for worker, answer in versions.items():
         if answer != VERSION:
             raise MissingData(
-                "the Dask worker {worker} does not have pledger {version}: install it there", worker, VERSION
+                "the Dask worker {worker} does not have pledger {version}: install it there",
+                worker=worker,
+                version=VERSION,
             )

@@ -57,7 +57,7 @@ def open_store(address: str) -> tuple[AbstractFileSystem, str]:
     try:
         system, root = fsspec.url_to_fs(address)
     except (ImportError, ValueError, OSError) as error:
-        raise MissingData("{address} cannot be opened: {reason}", address, error) from None
+        raise MissingData("{address} cannot be opened: {reason}", address=address, reason=error) from None
     return system, root.rstrip("/")
 
 
@@ -103,4 +103,4 @@ class StoreSource:
         return self._sizes
 
     def _read_error(self, error: Exception) -> MissingData:
-        return MissingData("{address} cannot be read: {reason}", self._address, error)
+        return MissingData("{address} cannot be read: {reason}", address=self._address, reason=error)

@@ -70,8 +70,8 @@ def members_of(
     if parse_roster(first).hash != ledger_id:
         raise MissingData(
             "this source belongs to ledger {hash}, not {ledger_id}",
-            parse_roster(first).hash.hex(),
-            ledger_id.hex(),
+            hash=parse_roster(first).hash.hex(),
+            ledger_id=ledger_id.hex(),
         )
     files = dict(_roster_members(source))
     rosters = [parse_roster(raw) for name, raw in files.items() if name.endswith(".json")]
@@ -116,8 +116,8 @@ def _branch_members(
     if size > ENTRIES_MAX:
         raise Malformed(
             "{origin}: {size} entries are too many for a ZIP file: verify the ledger at its URL instead",
-            origin,
-            size,
+            origin=origin,
+            size=size,
         )
     files[format_tree_path(path("checkpoint"))] = checkpoint
     yield from ((name, data) for name, data in sorted(files.items()) if data is not None)

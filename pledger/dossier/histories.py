@@ -82,7 +82,7 @@ class PublishedBranch:
                 size, end.size, prove_consistency(self.reader, size, end.size), own_root, end.root
             )
         except VerificationError as error:
-            raise VerificationError("{origin}: {problem}", end.origin, error) from None
+            raise VerificationError("{origin}: {problem}", origin=end.origin, problem=error) from None
         return own_root == root
 
     def leaf_hash_at(self, index: int) -> bytes:
@@ -136,11 +136,11 @@ def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationE
     return VerificationError(
         "the log {origin} has forked: one history has {size} entries and root hash {root}, the other has "
         "{other_size} entries and root hash {other_root}",
-        one.checkpoint.origin,
-        one.checkpoint.size,
-        one.checkpoint.root.hex(),
-        other.checkpoint.size,
-        other.checkpoint.root.hex(),
+        origin=one.checkpoint.origin,
+        size=one.checkpoint.size,
+        root=one.checkpoint.root.hex(),
+        other_size=other.checkpoint.size,
+        other_root=other.checkpoint.root.hex(),
     )
 
 
@@ -148,7 +148,7 @@ def left_behind(branch: PublishedBranch) -> VerificationError:
     """Return the error for a branch whose entries are missing from a source that already has a later era."""
     return VerificationError(
         "the log {origin} had {size} entries with root hash {root}, but a later era has dropped some of them",
-        branch.checkpoint.origin,
-        branch.checkpoint.size,
-        branch.checkpoint.root.hex(),
+        origin=branch.checkpoint.origin,
+        size=branch.checkpoint.size,
+        root=branch.checkpoint.root.hex(),
     )

@@ -119,7 +119,7 @@ class Monitor:
         rosters, after = self._verify(known)
         if moved := _moved_agencies(known, after):
             for agency, urls in moved.items():
-                text = Sentence("{agency} has a new address: {urls}", agency, ", ".join(urls))
+                text = Sentence("{agency} has a new address: {urls}", agency=agency, urls=", ".join(urls))
                 found.observations.append(Observation("news", "address", text))
                 self._ask(urls, found)
             rosters, after = self._verify(after)
@@ -174,12 +174,14 @@ class Monitor:
                 yield Observation("alarm", "rewrite", text)
         for path, count in self._copy.removed().items():
             text = Sentence(
-                "{agency}: entries that are no longer part of the log: {number}", path.name, count
+                "{agency}: entries that are no longer part of the log: {number}",
+                agency=path.name,
+                number=count,
             )
-            yield Observation("alarm", "removed", Sentence("{text}; see {path}", text, path))
+            yield Observation("alarm", "removed", Sentence("{text}; see {path}", text=text, path=path))
         if any((path := self._copy.path / RIVALS).glob("*")):
             text = Sentence("two different rosters with the same version number both have valid signatures")
-            yield Observation("alarm", "rival", Sentence("{text}; see {path}", text, path))
+            yield Observation("alarm", "rival", Sentence("{text}; see {path}", text=text, path=path))
         if 0 < found.rosters < len(rosters):
             text = Sentence(
                 "roster version {version} was seen earlier, but none of the nodes that answered has it now",
@@ -200,20 +202,22 @@ class Monitor:
                 text = Sentence(
                     "{origin}: the local copy has {size} entries, but none of the nodes that answered still "
                     "has them all",
-                    log.bookmark.origin,
-                    log.bookmark.size,
+                    origin=log.bookmark.origin,
+                    size=log.bookmark.size,
                 )
                 yield Observation("alarm" if is_own_word else "doubt", "behind", text)
             if hour - log.bookmark.hour >= self._silent_hours:
                 text = Sentence(
-                    "{agency}: no new entry since {hour} UTC", agency, hour_text(log.bookmark.hour)
+                    "{agency}: no new entry since {hour} UTC",
+                    agency=agency,
+                    hour=hour_text(log.bookmark.hour),
                 )
                 yield Observation("doubt", "silent", text)
             elif log.bookmark.hour - hour >= self._silent_hours:  # the log could stay silent until then
                 text = Sentence(
                     "{agency}: an entry is dated in the future, {hour} UTC",
-                    agency,
-                    hour_text(log.bookmark.hour),
+                    agency=agency,
+                    hour=hour_text(log.bookmark.hour),
                 )
                 yield Observation("doubt", "silent", text)
 
@@ -245,7 +249,7 @@ def _silent_nodes(found: Round, verified: Verified) -> Iterator[Observation]:
 
 def _about(url: str, error: LedgerError) -> str:
     """Return the text of an error, with the node's address unless the text has it."""
-    return str(error) if url in str(error) else Sentence("{url}: {problem}", url, error)
+    return str(error) if url in str(error) else Sentence("{url}: {problem}", url=url, problem=error)
 
 
 def _verified_news(

@@ -17,7 +17,7 @@ def read_witnesses(path: Path) -> Policy:
     try:
         policy = parse_policy(text)
     except Malformed as error:
-        raise Malformed("{path}: {problem}", path, error) from None
+        raise Malformed("{path}: {problem}", path=path, problem=error) from None
     if policy.quorum == NO_QUORUM:
         raise Malformed(
             '{path}: the policy says "quorum none", so it requires no cosignature: name a witness or a '

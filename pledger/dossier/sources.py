@@ -53,7 +53,9 @@ class DirectorySource:
         except OSError as error:
             if error.errno in (ENOENT, ENOTDIR, ELOOP):
                 return None
-            raise MissingData("{path} cannot be read: {strerror}", path, error.strerror) from None
+            raise MissingData(
+                "{path} cannot be read: {strerror}", path=path, strerror=error.strerror
+            ) from None
 
     def names(self) -> list[str] | None:
         """Return the names of all files, in order. A link to a folder counts as a file."""
@@ -84,9 +86,11 @@ class ZipSource:
             weakref.finalize(self, self._stream.close)  # the file stays open as long as the source exists
             members = read_directory(self._stream)
         except OSError as error:
-            raise MissingData("{path} cannot be read: {strerror}", path, error.strerror or error) from None
+            raise MissingData(
+                "{path} cannot be read: {strerror}", path=path, strerror=error.strerror or error
+            ) from None
         except Malformed as error:
-            raise Malformed("{path}: {problem}", path.name, error) from None
+            raise Malformed("{path}: {problem}", path=path.name, problem=error) from None
         names = [member.name.decode(errors="surrogateescape") for member in members]
         self._names, self._members = sorted(names), dict(zip(names, members, strict=True))
 
@@ -98,8 +102,8 @@ class ZipSource:
         if member.size > bytes_max:
             raise Malformed(
                 "the file's declared size is {file_size} bytes, but the limit is {most}",
-                member.size,
-                bytes_max,
+                file_size=member.size,
+                most=bytes_max,
             )
         return read_member(self._stream, member)[offset:]
 
@@ -122,7 +126,7 @@ class HttpSource:
         """
         data = self._ask(fetch_file(path, offset))
         if data is not None and len(data) > bytes_max:
-            raise Malformed("{path} has more than {most} bytes", path, bytes_max)
+            raise Malformed("{path} has more than {most} bytes", path=path, most=bytes_max)
         return data
 
     def names(self) -> list[str] | None:

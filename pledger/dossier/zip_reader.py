@@ -84,8 +84,8 @@ def read_member(stream: BinaryIO, member: Member) -> bytes:
         raise Malformed(
             "a file in the ZIP archive has an implausible compression ratio: {size} bytes packed into "
             "{packed}",
-            member.size,
-            member.packed,
+            size=member.size,
+            packed=member.packed,
         )
     name, extra = _read_record(stream, member.offset, b"PK\3\4", _HEADER)
     is_named = stream.read(name) == member.name

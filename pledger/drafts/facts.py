@@ -83,7 +83,9 @@ def draft_facts(
         if not isinstance(fact.pupil, str):
             problems.append(row.problem(LOCAL_ID, Sentence(NO_TEXT, type(fact.pupil).__name__)))
         elif fact.kind not in kinds:
-            text = Sentence("unknown kind {name}; the kinds are {kinds}", repr(fact.kind), ", ".join(kinds))
+            text = Sentence(
+                "unknown kind {name}; the kinds are {kinds}", name=repr(fact.kind), kinds=", ".join(kinds)
+            )
             problems.append(row.problem("kind", text, "kind.unknown"))
         else:
             kind = kinds[fact.kind]

@@ -51,17 +51,17 @@ class Account:
         if counts["asked"]:
             return Sentence(
                 "{count} row: {taken} taken, {asked} waiting for an answer, {left} left out",
-                counts["rows"],
-                counts["taken"],
-                counts["asked"],
-                counts["left_out"],
+                count=counts["rows"],
+                taken=counts["taken"],
+                asked=counts["asked"],
+                left=counts["left_out"],
                 plural="{count} rows: {taken} taken, {asked} waiting for an answer, {left} left out",
             )
         return Sentence(
             "{count} row: {taken} taken, {left} left out",
-            counts["rows"],
-            counts["taken"],
-            counts["left_out"],
+            count=counts["rows"],
+            taken=counts["taken"],
+            left=counts["left_out"],
             plural="{count} rows: {taken} taken, {left} left out",
         )
 

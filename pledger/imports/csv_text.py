@@ -89,8 +89,8 @@ def _check_same(encoding: str, marked: str, file: str) -> None:
             Sentence(
                 "the file's byte order mark shows that it is {marked}: choose that encoding "
                 "(or leave out --encoding {encoding})",
-                marked,
-                encoding,
+                marked=marked,
+                encoding=encoding,
             ),
         )
 
@@ -130,10 +130,10 @@ def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
         Sentence(
             "{file}: not UTF-8, read as {encoding}; check row {row}: {word}. If that looks wrong, specify "
             "the encoding with --encoding",
-            file,
-            encoding,
-            row,
-            repr(sample[0].strip()) if sample else "…",
+            file=file,
+            encoding=encoding,
+            row=row,
+            word=repr(sample[0].strip()) if sample else "…",
         ),
     )
 

@@ -139,7 +139,9 @@ class PupilChooser:
             return (), Sentence("not in the class register: who is it?")
         is_by_id = mention.local_id in self._school.pupils.by_id
         if is_by_id and mention.name and not is_called(pupils[0].name, mention.name):
-            why = Sentence("{local_id} is {name} in the class register", pupils[0].local_id, pupils[0].name)
+            why = Sentence(
+                "{local_id} is {name} in the class register", local_id=pupils[0].local_id, name=pupils[0].name
+            )
             return pupils, why
         if class_name and not is_by_id:
             fitting = tuple(pupil for pupil in pupils if pupil.was_in(class_name, mention.school_year))

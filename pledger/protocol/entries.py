@@ -47,7 +47,7 @@ def parse_entry_file(data: bytes, name: str) -> Entry:
     try:
         return entry_of(codec.decode(data, bytes_max=ENTRY_FILE_BYTES_MAX))
     except Malformed as error:
-        raise Malformed("{name}: not a signed entry: {problem}", name, error) from None
+        raise Malformed("{name}: not a signed entry: {problem}", name=name, problem=error) from None
 
 
 BATCH_VERSION = 1

@@ -88,7 +88,7 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
         if request is None or isinstance(error, LedgerError):
             raise
         raise Unreachable(
-            "the answer from {url} cannot be read: {reason}", url, failures.note("peer", error)
+            "the answer from {url} cannot be read: {reason}", url=url, reason=failures.note("peer", error)
         ) from error
 
 

@@ -174,7 +174,9 @@ def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
         return None
     if response.status == NO_SUCH_RANGE:
         raise VerificationError(
-            "{path} on the server is shorter than the {offset} bytes already downloaded", path, offset
+            "{path} on the server is shorter than the {offset} bytes already downloaded",
+            path=path,
+            offset=offset,
         )
     check_answer(response)
     if len(response.body) > bytes_max:

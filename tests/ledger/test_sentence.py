@@ -25,13 +25,13 @@ from ledger.sentence import (
     unpack,
 )
 
-INNER = Sentence("row {row}: {problem}", 12, Sentence("no date"))
-OUTER = Sentence("{path}: {problem}", "a.csv", INNER)
+INNER = Sentence("row {row}: {problem}", row=12, problem=Sentence("no date"))
+OUTER = Sentence("{path}: {problem}", path="a.csv", problem=INNER)
 
 
 def test_an_error_says_english_and_keeps_its_values() -> None:
     inner = Malformed("row {row}: no date", 12)
-    outer = Malformed("{path}: {problem}", "a.csv", inner)
+    outer = Malformed("{path}: {problem}", path="a.csv", problem=inner)
     assert str(outer) == "a.csv: row 12: no date"
     said = str(outer)
     assert isinstance(said, Sentence) and said.template == "{path}: {problem}"
@@ -39,7 +39,7 @@ def test_an_error_says_english_and_keeps_its_values() -> None:
 
 
 def test_braces_in_a_value_are_no_placeholder() -> None:
-    assert Sentence("{path}: {problem}", "{problem}", "{path}") == "{problem}: {path}"
+    assert Sentence("{path}: {problem}", path="{problem}", problem="{path}") == "{problem}: {path}"
     assert Sentence("a head is {era, size, root}") == "a head is {era, size, root}"
 
 

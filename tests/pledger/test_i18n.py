@@ -56,9 +56,9 @@ def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
 def test_sentences_within_sentences_are_said_in_russian() -> None:
     """A sentence that the catalogue lacks stays as it is."""
     wanted = Sentence("one of {words}", "2, 3")
-    problem = Sentence("{value} is not valid: it must be {expected}", "'6'", wanted)
+    problem = Sentence("{value} is not valid: it must be {expected}", value="'6'", expected=wanted)
     i18n.use("ru")
-    assert translated(Sentence("{rule}: {detail}", "record.fields", problem)) == (
+    assert translated(Sentence("{rule}: {detail}", rule="record.fields", detail=problem)) == (
         "record.fields: '6' не подходит; нужно: одно из 2, 3"
     )
     assert translated("nothing that anybody knows") == "nothing that anybody knows"
@@ -68,7 +68,7 @@ def test_sentences_within_sentences_are_said_in_russian() -> None:
 def test_a_value_is_not_taken_for_a_sentence() -> None:
     """A pupil or a file may have a name that is also a sentence."""
     i18n.use("ru")
-    assert translated(Sentence("{path}: {problem}", "no records", "none")) == "no records: none"
+    assert translated(Sentence("{path}: {problem}", path="no records", problem="none")) == "no records: none"
 
 
 @pytest.mark.parametrize("rule", RULES)
@@ -308,7 +308,7 @@ def test_a_mistyped_command_is_told_in_russian(words: tuple[str, ...]) -> None:
 
 def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[str]) -> None:
     i18n.use("ru")
-    late = Sentence("{name} {value} is in the future", "date", "2027-01-01")
+    late = Sentence("{name} {value} is in the future", name="date", value="2027-01-01")
     output.fail(Refused((violation("record.date", late),)), as_json=False)
     declined = Sentence(
         "the family has declined optional records, and {kind} is not required by law", "contest_award"

@@ -162,8 +162,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     text = say(
         "The family's request is not in force yet. A colleague must confirm it by {until}, by entering the "
         "number {number} on their home page.",
-        day(made.until) if made.until else "",
-        made.number,
+        until=day(made.until) if made.until else "",
+        number=made.number,
     )
     printing = PrintJob(
         title=say("For the family"),

@@ -125,8 +125,8 @@ def _make_and_print(
         say(
             "This slip will not work until a colleague confirms it. They must do so by {until}, by entering "
             "the number {number} on their home page.",
-            day(slip.entered.until),
-            slip.entered.number,
+            until=day(slip.entered.until),
+            number=slip.entered.number,
         )
         for slip in made
         if slip.entered.number

@@ -41,7 +41,9 @@ class DisputedRecord:
         text = say("The family says that this record is wrong.")
         if self.right:
             text = say(
-                "The family says that the mark should be {right}, not {value}.", self.right, self.value
+                "The family says that the mark should be {right}, not {value}.",
+                right=self.right,
+                value=self.value,
             )
         if self.is_unwanted:
             text = say("The family asks you to withdraw this record.")

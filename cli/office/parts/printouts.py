@@ -120,7 +120,7 @@ def wish_sheet(
     The page has the sentences about the wish (``sentences``), and says whether the wish is in force.
     """
     state = Sentence(
-        IN_FORCE, f"{session.now():%d.%m.%Y}", REGISTRATION.read(session.store).title or THE_SCHOOL
+        IN_FORCE, day=f"{session.now():%d.%m.%Y}", unit=REGISTRATION.read(session.store).title or THE_SCHOOL
     )
     if made.number:
         state = Sentence(NOT_YET, f"{date.fromisoformat(made.until):%d.%m.%Y}")

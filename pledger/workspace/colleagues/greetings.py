@@ -158,7 +158,7 @@ def _keep_in_folder(path: Path, data: bytes) -> None:
 
 
 def _report_refused(session: Session, path: Path, problem: object) -> None:
-    detail = Sentence("{path}: {problem}", path, problem)
+    detail = Sentence("{path}: {problem}", path=path, problem=problem)
     session.screen.tell(News(code="colleagues.file_refused", detail=detail))
 
 

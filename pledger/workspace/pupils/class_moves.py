@@ -104,11 +104,11 @@ def warnings_about_move(session: Session, move: Move) -> list[str]:
         say(
             "{count} pupil would go from year {old} to year {new}. Pupils normally move up by one year, once "
             "in a school year ({year}): {names}. Is that what you want?",
-            len(drafts),
-            old,
-            new,
-            drafts[0].period,
-            some_of([draft.local_id for draft in drafts]),
+            count=len(drafts),
+            old=old,
+            new=new,
+            year=drafts[0].period,
+            names=some_of([draft.local_id for draft in drafts]),
             plural="{count} pupils would go from year {old} to year {new}. Pupils normally move up by one "
             "year, once in a school year ({year}): {names}. Is that what you want?",
         )

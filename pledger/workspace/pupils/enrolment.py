@@ -261,8 +261,8 @@ class _ChildFinder:
             text = say(
                 "in the class register, number {local_id} belongs to {name}: a different child needs a "
                 "different number",
-                number,
-                known.name,
+                local_id=number,
+                name=known.name,
             )
             return ListedChild(row=row, state="wrong", pupil=known, text=text)
         if known is not None and known.local_id not in self._seen:
@@ -396,9 +396,9 @@ class _ChildFinder:
         text = say(
             "there is already a pupil called {name}, with the number {other} ({where}). Is this a different "
             "child?",
-            namesake.name,
-            namesake.local_id,
-            where,
+            name=namesake.name,
+            other=namesake.local_id,
+            where=where,
         )
         return self._child_to_confirm(row, "namesake", pupil, text, is_usual=False)
 
@@ -455,8 +455,8 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
     if pupil.alias_of:
         raise Usage(
             "{local_id} is already marked as a duplicate of {other}: give {other} as the first local id",
-            pupil.local_id,
-            pupil.alias_of,
+            local_id=pupil.local_id,
+            other=pupil.alias_of,
         )
     cells = {"other_pseudonym": other.pseudonym.hex()}
     return typed_draft(session.writer(), "alias", pupil.local_id, cells, pupil.local_id)

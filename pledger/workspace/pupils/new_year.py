@@ -155,8 +155,12 @@ class YearDraft:
         if is_fitting:
             return ""
         if is_last:
-            return Sentence("the last day must be between May and December {year}, not {day}", self.year, day)
-        return Sentence("the first day must be between August and December {year}, not {day}", self.year, day)
+            return Sentence(
+                "the last day must be between May and December {year}, not {day}", year=self.year, day=day
+            )
+        return Sentence(
+            "the first day must be between August and December {year}, not {day}", year=self.year, day=day
+        )
 
 
 _DRAFT = SealedValue("new_year", YearDraft)

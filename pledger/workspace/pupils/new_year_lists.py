@@ -129,8 +129,8 @@ def _remarks(before: YearDraft, after: YearDraft, early: int) -> list[str]:
             Sentence(
                 "Dates before August {year} are not used ({rows} in the list). These pupils begin on the "
                 "first day of the new year.",
-                after.year,
-                early,
+                year=after.year,
+                rows=early,
             )
         )
     return remarks
@@ -249,8 +249,8 @@ class _RowMatcher:
             return Sentence(
                 "in the class register, number {local_id} belongs to {name}: a different child needs a "
                 "different number",
-                local_id,
-                pupils[0].name,
+                local_id=local_id,
+                name=pupils[0].name,
             )
         if local_id in self._by_number:
             return ""

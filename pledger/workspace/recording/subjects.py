@@ -25,8 +25,8 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
     if not is_apart and lists.is_new_subject(text) and (similar := similar_subject(text, lists.subjects)):
         raise Usage(
             "did you mean «{similar}»? «{subject}» looks like a misspelling, so it was not added",
-            similar,
-            text,
+            similar=similar,
+            subject=text,
         ).with_advice("subject.similar")
     if listed and not (is_apart and line_key(listed) != line_key(text)):
         raise Usage("the list has this subject already, as «{name}»", listed)
@@ -69,7 +69,7 @@ def _checked(session: Session, name: ListName, typed: str) -> str:
     pupils = NameFinder(pupil.name for pupil in session.register.pupils.values())
     refusals = (finding.message for finding in review_line(text, pupils) if finding.is_refusal)
     if why := line_problem(text, part["maxLength"]) or next(refusals, ""):
-        raise Usage("«{text}»: {why}", text, why)
+        raise Usage("«{text}»: {why}", text=text, why=why)
     return text
 
 

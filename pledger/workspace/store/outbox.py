@@ -566,8 +566,8 @@ def _check_prefix(prefix: str) -> None:
     if len(prefix) < PREFIX_MIN or set(prefix) - set("0123456789abcdef"):
         raise Usage(
             "{prefix} must be the first {count} or more hex digits of a record or entry",
-            repr(prefix),
-            PREFIX_MIN,
+            prefix=repr(prefix),
+            count=PREFIX_MIN,
         )
 
 

@@ -68,8 +68,8 @@ def checked_state(
                 "the log {origin} no longer contains all of the {size} entries that this computer checked "
                 "earlier. Unless the node was restored from a backup, it may be hiding the revocation of a "
                 "key",
-                before.origin,
-                before.size,
+                origin=before.origin,
+                size=before.size,
             )
             warn(text)
         if log.has_problems:  # a bookmark does not know the entries without effect, which may be repeated

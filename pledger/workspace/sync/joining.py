@@ -170,9 +170,9 @@ def _check_agency(target: Target, roster: Roster) -> None:
         raise VerificationError(
             "the roster lists {url} as the address of {owner}, but the node there belongs to {agency}: tell "
             "the agency that invited you",
-            target.url,
-            owners[0],
-            target.agency,
+            url=target.url,
+            owner=owners[0],
+            agency=target.agency,
         )
 
 
