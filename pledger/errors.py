@@ -3,7 +3,7 @@
 Each error is a `LedgerError`, so a table in ``cli.terminal.output`` gives the exit code, and a single
 function prints the message.
 
-A problem of a record has a code. The problem's text describes the fault; ``cli.terminal.advice`` adds the
+A problem of a record has a code. The problem's text describes the fault; ``cli.wording.advice`` adds the
 command to type.
 """
 

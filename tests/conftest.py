@@ -13,7 +13,7 @@ from hypothesis import HealthCheck, settings
 from ledger import crypto
 from pledger import i18n
 from pledger.base import keyfile
-from pledger.imports import formats, reader
+from pledger.sheets import formats, reader
 from tests.support import ports
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
@@ -59,7 +59,7 @@ assert keyfile.write_key_file.__kwdefaults__ is not None
 keyfile.write_key_file.__kwdefaults__["cost"] = keyfile.OFFLINE = keyfile.COST_MIN
 # And argon2id derives each of them once, however often a test opens the file.
 crypto.passphrase_key = cache(crypto.passphrase_key)
-# A child process for each of some thousand lists would take minutes. tests/pledger/imports/test_reader.py
+# A child process for each of some thousand lists would take minutes. tests/pledger/sheets/test_reader.py
 # and all commands that run as processes use the real one.
 RUN_CHILD, reader.run_child = reader.run_child, formats.outcome_of
 # Thousands of child processes: where none may write bytecode, each would compile the package anew.

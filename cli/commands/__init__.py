@@ -1,1 +1,1 @@
-"""The commands of ``pledger``, with a module for each command."""
+"""The commands of ``pledger``, in the sections of ``--help``."""

@@ -25,7 +25,7 @@ from typing import IO, BinaryIO, cast
 from ledger import crypto
 from ledger.crypto import KEY_BYTES, NONCE_BYTES, STREAM_HEADER_BYTES, STREAM_OVERHEAD_BYTES
 from ledger.errors import Malformed, StoreError
-from node.record_store.wrapping_keys import WrappingKeys
+from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base import system
 from pledger.base.files import (
     disk_errors,

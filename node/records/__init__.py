@@ -1,1 +1,1 @@
-"""Shows and erases private records, and logs who has read them."""
+"""All that a node knows of pupils."""

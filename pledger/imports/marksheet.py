@@ -19,8 +19,8 @@ from dataclasses import asdict, dataclass
 from ledger.sentence import Sentence
 from pledger.errors import CellProblem, ListMalformed
 from pledger.imports.downloaded import in_all_languages, row_checksum
-from pledger.imports.reader import FileSheets
-from pledger.imports.sheet import Sheet, letters_of
+from pledger.sheets.reader import FileSheets
+from pledger.sheets.sheet import Sheet, letters_of
 
 HEADERS = {"name": Sentence("Pupil"), "value": Sentence("Mark")}
 INSTRUCTION = Sentence(

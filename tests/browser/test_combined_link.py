@@ -11,7 +11,7 @@ import pytest
 
 from ledger.records.slip import format_seed
 from ledger.sentence import Sentence
-from node.records.links import Links
+from node.records.family.links import Links
 from pledger.i18n import Language, in_language
 from tests.browser.chromium import Browser
 from tests.browser.county import (

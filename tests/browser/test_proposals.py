@@ -18,7 +18,7 @@ from PIL import Image
 from ledger import codec
 from ledger.errors import Malformed, VerificationError
 from ledger.sentence import Sentence
-from node.records.proposals import Proposals
+from node.records.family.proposals import Proposals
 from pledger.i18n import Language, in_language
 from pledger.protocol.proposal import PHOTO_BYTES_MAX, open_content
 from pledger.workspace.catch_up import catch_up

@@ -54,7 +54,7 @@ def wrong_in(text: str, command: click.Command) -> list[str]:
 
 @pytest.mark.parametrize("command", READING, ids=lambda command: str(command.name))
 def test_problems_of_a_list_advise_options_of_each_command_that_reads_lists(command: click.Command) -> None:
-    reader = re.compile("pledger/(drafts|imports)/")
+    reader = re.compile("pledger/(drafts|sheets|imports)/")
     modules = [tree for path, tree in trees().items() if reader.match(path)]
     said = [sentence.text for tree in modules for sentence in texts.of_module(tree, "")]
     assert len(said) > 40

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from cli.office.web.answers import PageRequest
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
-from pledger.imports.reader import read_sheets
+from pledger.sheets.reader import read_sheets
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.keyboards import KEYBOARDS, on_keyboard
 from tests.support.list_files import book

@@ -54,7 +54,7 @@ def test_what_is_named_exists() -> None:
         homes = [text for path, text in code.items() if path.stem == owner or f"class {owner}" in text]
         return name in all_code or any(re.search(rf"\b{member}\b", text) for text in homes)
 
-    assert is_known("node.record_store.datakeys.KeyStore") and is_known("ledger/codec.decode")
+    assert is_known("node.records.store.datakeys.KeyStore") and is_known("ledger/codec.decode")
     gone = ["node.store.gone", "ledger/gone.py", "codec.gone", "Clocks.gone", "GoneClass"]
     assert not any(map(is_known, gone))
     assert [(name, path) for name, path in sorted(named) if not is_known(name)] == []

@@ -67,9 +67,9 @@ def test_a_removed_command_is_noticed(text: str, removed: list[str]) -> None:
 
 
 def test_no_message_that_can_reach_a_program_names_a_command_or_an_option() -> None:
-    """Only `cli.terminal.advice` adds those. Files are imported, and proofs checked, by commands alone."""
+    """Only `cli.wording.advice` adds those. Files are imported, and proofs checked, by commands alone."""
     commands = "|".join(pledger.commands)
     named = re.compile(rf"\bpledger ({commands})\b(?!$)|(?<!\w)--[a-z]")
-    of_the_api = re.compile(r"ledger/(?!proofs/)|pledger/(?!imports/)")
+    of_the_api = re.compile(r"ledger/(?!proofs/)|pledger/(?!sheets/|imports/)")
     said = [said for said in texts.said() if of_the_api.match(said.place)]
     assert len(said) > 500 and [one.text for one in said if named.search(one.text)] == []

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from ledger.records.record import Record
-from node.records.retention import Retention
+from node.records.erasure.retention import Retention
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
 from tests.support.agencies import found_agencies, mark

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from ledger.schema import record_types
-from node.record_store import datakeys
+from node.records.store import datakeys
 from node.store import logs
 from pledger.workspace.store import database
 

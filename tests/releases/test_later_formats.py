@@ -12,8 +12,8 @@ from ledger import codec
 from ledger.errors import LaterVersion, Malformed
 from ledger.governance.roster import parse_roster
 from node.admin import backup_file
-from node.record_store import wrapping_keys
-from node.record_store.wrapping_keys import WrappingKeys
+from node.records.store import wrapping_keys
+from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base import keyfile
 from pledger.protocol.heads import decode_head_list
 from pledger.workspace.backup.file import BackupReader

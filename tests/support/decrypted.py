@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ledger import crypto
 from ledger.errors import VerificationError
-from node.record_store import records
-from node.record_store.datakeys import KEYS_PER_ROW, SLOT_BITS
-from node.record_store.wrapping_keys import WrappingKeys
+from node.records.store import records
+from node.records.store.datakeys import KEYS_PER_ROW, SLOT_BITS
+from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base.keyfile import read_key_file
 from pledger.workspace.store.encrypted import SealedStore
 from tests.support.agencies import PASSPHRASE

@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from node.record_store.records import BodyStore
-from node.records.news_cursor import NewsCursors
+from node.records.store.records import BodyStore
+from node.records.sync.news_cursor import NewsCursors
 
 
 @contextmanager

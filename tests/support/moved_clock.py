@@ -8,7 +8,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from cli.commands import outbox, registrar, staff
+from cli.commands.agency import registrar
+from cli.commands.school import outbox, staff
 from cli.terminal import options, prompts
 from tests.support import family_slips, office_client
 from tests.support.agencies import Agency, Nodes

@@ -12,9 +12,9 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.paper import CONFIRM, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.requests import MS_PER_DAY, PAPER, Envelope, request_value
-from node.records.erasure_proofs import ErasureProofs
-from node.records.families import record_of
-from node.records.paper import _salts_of
+from node.records.erasure.erasure_proofs import ErasureProofs
+from node.records.family.families import record_of
+from node.records.family.paper import _salts_of
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.restore import Resend, StaffRequest
 from pledger.protocol.signed_request import OfStaff, send_signed, sign_as

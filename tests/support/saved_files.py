@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from cli.terminal.saved_verdict import judge_saved
+from cli.commands.auditor.saved_verdict import judge_saved
 from ledger.proofs.inventory import Conviction, SavedRecords, parse_saved
 from tests.simulator.rereading import Tree
 from tests.support.family_slips import in_json

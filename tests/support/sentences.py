@@ -8,8 +8,8 @@ from functools import cache
 from tools import texts
 
 OF_OPERATORS = re.compile(
-    "cli/(commands/(agency|backup|demo|export|forks|node|repair|roster|verify)"
-    "|terminal/(agency_prompts|fork_verdict))[.]py"
+    "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|repair|roster)"
+    "|auditor/(export|fork_verdict|verify)|start/demo)[.]py"
 )
 """What these print stays English, beside their errors and help: no member of staff reads it."""
 

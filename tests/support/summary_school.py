@@ -22,13 +22,13 @@ from ledger.records.portfolio import (
     order_in_entry,
 )
 from ledger.records.record import Record, make_record
-from node.contents.admission import Admission
-from node.contents.pupils import SUMMARY_FORM
 from node.directory.opening_file import save_era_opening
 from node.reconcile import repair
-from node.record_store.datakeys import KeyStore
-from node.record_store.records import BodyStore
-from node.records.retention import Retention
+from node.records.erasure.retention import Retention
+from node.records.intake.admission import Admission
+from node.records.intake.pupils import SUMMARY_FORM
+from node.records.store.datakeys import KeyStore
+from node.records.store.records import BodyStore
 from node.service.node import Node
 from pledger.protocol.messages import Response, parse_problem
 from pledger.protocol.submission import Submission

@@ -23,8 +23,8 @@ from ledger.records.erasure import ErasureProof
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.rights import mark_of
 from ledger.records.slip import link_key, slip_key
-from node.record_store.losses import Loss, Losses
-from node.records.repeated_erasures import RepeatedErasures
+from node.records.erasure.repeated_erasures import RepeatedErasures
+from node.records.store.losses import Loss, Losses
 from node.service.node import Node
 from node.turns import finish
 from pledger.protocol.environment import HOUR_MS

@@ -51,7 +51,7 @@ def test_an_upgrade_waits_for_the_office_leaves_no_old_file_and_keeps_the_worksp
     installed, workspace = windows.profile / INSTALLED, windows.profile / ".pledger"
     new_version = files_in(installed)
     (installed / "program/packages/pledger/only_in_the_old_version.py").write_text("")
-    (installed / "program/packages/cli/commands/demo.py").write_text("COMMANDS = []  # the old version")
+    (installed / "program/packages/cli/commands/start/demo.py").write_text("COMMANDS = []  # the old version")
     old_version = files_in(installed)
 
     assert windows.control("wine", "start", str(PROFILE / SHORTCUT), locale=RUSSIAN) == 0

@@ -48,7 +48,7 @@ def test_a_child_that_reads_for_too_long_is_ended(windows: Windows) -> None:
     script = """
 import sys
 from pledger.errors import ListMalformed
-from pledger.imports import reader
+from pledger.sheets import reader
 
 reader.python_child = lambda *_: ([sys.executable, "-c", "import time; time.sleep(3600)"], None)
 reader.TIME_S_MAX = 5

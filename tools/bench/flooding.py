@@ -28,8 +28,8 @@ from ledger import crypto
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.portfolio import add, portfolio_records
 from ledger.records.record import Record
-from node.records.links import LINKS_MAX, RECORDS_MAX
-from node.records.slip_limits import CHANGES_A_YEAR, LIVE_MAX
+from node.records.family.links import LINKS_MAX, RECORDS_MAX
+from node.records.family.slip_limits import CHANGES_A_YEAR, LIVE_MAX
 from node.service.service import Service
 from node.turns import Turns
 from node.witness.witness import ADD_CHECKPOINT_PATH

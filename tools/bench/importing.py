@@ -22,12 +22,13 @@ from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
-from cli.commands.import_list import import_command
+from cli.commands.school import import_dialog
+from cli.commands.school.import_list import import_command
 from cli.main import GC_THRESHOLDS
-from cli.terminal import import_dialog, output
+from cli.terminal import output
 from ledger.entry import RECORDS_MAX
 from ledger.records.record import Basis, Record, make_record
-from node.contents.admission import Admission
+from node.records.intake.admission import Admission
 from pledger.workspace.importing import preview as file_import
 from pledger.workspace.model.pupil import Movement, Pupil
 from pledger.workspace.recording import plan as precheck

@@ -16,7 +16,7 @@ from typing import Any
 
 from ledger.records.record import Basis, Record, make_record
 from ledger.schema.record_types import school_year
-from node.records.retention import Retention
+from node.records.erasure.retention import Retention
 from pledger.drafts.curricula import curricula
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.model.pupil import Pupil

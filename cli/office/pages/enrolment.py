@@ -24,7 +24,7 @@ from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_
 from cli.office.web.render import day, word
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
-from cli.terminal.advice import problem_text
+from cli.wording.advice import problem_text
 from pledger.drafts.cells import clean
 from pledger.drafts.names import is_called
 from pledger.drafts.rows import SECOND_NUMBER, Row

@@ -16,7 +16,7 @@ from cli.office.web.errors import ErrorMessage, describe_error
 from cli.office.web.render import day, word
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
-from cli.terminal.advice import problem_text
+from cli.wording.advice import problem_text
 from ledger.sentence import Sentence
 from pledger.drafts.cells import clean
 from pledger.drafts.names import usual_spelling

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from cli.office.web.answers import in_address
 from cli.office.web.render import term_name
-from cli.terminal.advice import advice_for_code
+from cli.wording.advice import advice_for_code
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
 from ledger.schema.record_types import is_withdrawal

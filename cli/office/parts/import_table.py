@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from cli.terminal.advice import problem_text
-from cli.terminal.import_report import column_text, titles_of
+from cli.wording.advice import problem_text
+from cli.wording.import_report import column_text, titles_of
 from pledger.drafts.rows import Draft
 from pledger.i18n import say, translated
 from pledger.imports.layout import Column, Layout

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from cli.office.web.answers import Page, page
-from cli.terminal.advice import advice_for_code, advice_for_error, worded
 from cli.terminal.output import text_of
+from cli.wording.advice import advice_for_code, advice_for_error, worded
 from ledger.errors import LedgerError
 from pledger.base.failures import Unforeseen
 from pledger.errors import PROBLEMATIC, CellProblem, DamagedWorkspace

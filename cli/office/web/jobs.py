@@ -13,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
 from cli.office.web.answers import Answer
-from cli.terminal.news import news_text
+from cli.wording.news import news_text
 from ledger.log.layout import Progress
 from pledger.news import News
 from pledger.protocol.environment import CancelSwitch

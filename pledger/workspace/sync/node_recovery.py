@@ -2,8 +2,8 @@
 
 `pledger.workspace.sync.receipts` resends lost entries. Paper forms, additional slips and cancellations of
 slips are not entries of this workspace, because the node writes their records. So each request is kept here,
-and the school's slips are restricted until the node has them all again (`node.records.restore`). The proofs
-of completed erasures are resent too.
+and the school's slips are restricted until the node has them all again (`node.records.sync.restore`). The
+proofs of completed erasures are resent too.
 """
 
 from __future__ import annotations

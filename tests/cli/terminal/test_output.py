@@ -18,10 +18,10 @@ from hypothesis import strategies as st
 
 from cli.main import pledger
 from cli.terminal import output
-from cli.terminal.answer import Table
 from cli.terminal.options import ISO_DATE, Group, command, group
 from cli.terminal.output import judge_error, plain
 from cli.terminal.prompts import take_passphrase
+from cli.wording.answer import Table
 from ledger import errors
 from ledger.rules import violation
 from pledger.errors import Busy, CellProblem, ListMalformed, ListRefused, Undone, Usage

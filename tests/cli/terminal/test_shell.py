@@ -138,7 +138,7 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     for path, tree in trees().items():
         for function in (
             walk(tree)
-            if re.match("cli/(?!commands/demo.py)|pledger/(workspace|imports|drafts)|node/admin", path)
+            if re.match("cli/(?!.*/demo.py)|pledger/(workspace|sheets|imports|drafts)|node/admin", path)
             else ()
         ):
             if not isinstance(function, ast.FunctionDef):

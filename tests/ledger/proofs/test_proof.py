@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from cli.commands.verify import _verify_proof
+from cli.commands.auditor.verify import _verify_proof
 from cli.main import pledger
 from ledger import codec
 from ledger.crypto import verify_many

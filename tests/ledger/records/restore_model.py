@@ -1,7 +1,7 @@
 """Adds backups and restores to the model of `family_model`, whose moves the product's rules decide.
 
 Both parents have opened their slips. A restore returns to any earlier portfolio. The people remember what
-they did, the node does not. The model's node suspends requests and waits as `node.record_store.losses` does;
+they did, the node does not. The model's node suspends requests and waits as `node.records.store.losses` does;
 ``tests/system/test_after_a_restore.py`` shows the same for a served node.
 """
 

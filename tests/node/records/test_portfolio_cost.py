@@ -12,7 +12,7 @@ from unittest import mock
 import pytest
 
 from node.api import routes
-from node.records import organisations
+from node.records.access import organisations
 from node.turns import finish
 from pledger.protocol.messages import Request, Response
 from tests.support.agencies import CLUB, mark
@@ -120,7 +120,7 @@ def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path) -> None:
         steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"))
         for count in (2, 60)
     )
-    decrypting = "node/record_store/records.py:BodyStore._unlock"
+    decrypting = "node/records/store/records.py:BodyStore._unlock"
     assert 0 < few[decrypting] == many[decrypting]
 
 

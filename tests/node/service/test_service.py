@@ -12,7 +12,7 @@ import pytest
 from ledger.errors import Malformed, StoreError
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.directory.ballot import Ballot, save_ballot
-from node.record_store.records import BodyStore
+from node.records.store.records import BodyStore
 from node.service.metrics import METRICS_PATH
 from node.service.service import CHECK_S
 from node.witness.witness import ADD_CHECKPOINT_PATH
@@ -65,7 +65,7 @@ def submit_together(peer: Peer, submissions: list[Submission]) -> list[int]:
         ("node.api.async_routes.parse_batch", "POST", BATCH_PATH),
         ("node.api.submissions.parse_entry", "POST", ENTRIES_PATH),
         ("node.api.routes.answer_submissions", "POST", ENTRIES_PATH),
-        ("node.contents.record_contents.open_submission", "POST", ENTRIES_PATH),
+        ("node.records.intake.record_contents.open_submission", "POST", ENTRIES_PATH),
         ("node.records.requests.open_by_any", "POST", REQUESTS_PATH),
         ("node.witness.witness.parse_add_checkpoint", "POST", ADD_CHECKPOINT_PATH),
         ("node.api.join_requests.parse_join_request", "POST", JOIN_PATH),
@@ -95,10 +95,10 @@ def test_the_loop_of_commits_outlives_an_exception(unforeseen: Counts, district:
     "target",
     [
         "pledger.protocol.submission._parse_private",
-        "node.contents.admission.Admission.prefetch",
+        "node.records.intake.admission.Admission.prefetch",
         "node.own_log.sequencer.append",
-        "node.contents.admission.Admission.admit",
-        "node.record_store.records.BodyStore.put",
+        "node.records.intake.admission.Admission.admit",
+        "node.records.store.records.BodyStore.put",
     ],
 )
 def test_an_exception_fails_only_one_submission_of_a_commit(
@@ -143,7 +143,7 @@ def test_a_leaf_is_not_committed_without_its_records(district: Peer) -> None:
 
 
 def test_a_refusal_that_quotes_no_valid_text_does_not_end_the_commits(district: Peer) -> None:
-    with mock.patch("node.contents.record_contents.open_submission", side_effect=Malformed("\ud800")):
+    with mock.patch("node.records.intake.record_contents.open_submission", side_effect=Malformed("\ud800")):
         assert district.submit(district.agency.enrol("anna")) == 400
     district.net.wait(1)
 

@@ -10,7 +10,7 @@ import pytest
 
 from pledger.drafts.rows import SimilarIds
 from pledger.i18n import say
-from pledger.imports.reader import read_sheets
+from pledger.sheets.reader import read_sheets
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pledger.imports.marksheet import Heading, has_marksheet, is_list_of_marks, read_marksheet
-from pledger.imports.reader import read_sheets
+from pledger.sheets.reader import read_sheets
 
 FOLDER = Path(__file__).parents[2] / "vectors" / "marksheets"
 HEADING = Heading(

@@ -8,9 +8,9 @@ from typing import NamedTuple
 import pytest
 
 from pledger.i18n import LANGUAGES, Language, in_language
-from pledger.imports.reader import read_sheets
 from pledger.imports.reading import Reading, read_file
 from pledger.imports.saved import find_saved, mapping_of
+from pledger.sheets.reader import read_sheets
 from pledger.spoken import texts
 from tests.support.list_files import answers, book, judge
 from tests.support.list_vectors import school_of

@@ -7,7 +7,7 @@ from itertools import product
 import pytest
 
 from ledger.errors import StoreError
-from node.records.staff_questions import StaffQuestions
+from node.records.sync.staff_questions import StaffQuestions
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.lying_node import lying_node
 from tests.support.office_client import unlocked_office

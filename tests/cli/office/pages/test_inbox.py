@@ -14,9 +14,9 @@ import pytest
 from ledger.errors import StoreError
 from ledger.origin import Place
 from ledger.records.record import Record
-from node.record_store.losses import Loss
 from node.records.actions import ACTIONS
-from node.records.proposals import Proposals
+from node.records.family.proposals import Proposals
+from node.records.store.losses import Loss
 from pledger.protocol.proposal import Content, seal_content
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.families import proposals

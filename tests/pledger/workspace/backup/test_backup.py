@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import Malformed
-from node.record_store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
+from node.records.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
 from node.turns import finish
 from pledger.protocol.messages import Unreachable
 from pledger.workspace.backup.file import BackupReader

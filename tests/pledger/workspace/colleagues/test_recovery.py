@@ -17,7 +17,7 @@ from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.log.leaf import make_leaf
 from ledger.records.record import Record, parse_record
 from node.records import actions
-from node.records.recovery import Recovery
+from node.records.access.recovery import Recovery
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.recovery import ask_copies, ask_latest, ask_origin
 from pledger.workspace.backup.save import count_unsaved_names

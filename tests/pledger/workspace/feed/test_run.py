@@ -27,7 +27,7 @@ import pytest
 from cli.terminal import prompts
 from ledger.records.record import Record, make_record
 from ledger.schema.record_types import school_year
-from node.records.read import RecordAccess
+from node.records.access.read import RecordAccess
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.colleagues.exchange import add_file, exchange, read_colleagues
 from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.terminal.news import news_text
+from cli.wording.news import news_text
 from ledger.entry import RECORDS_MAX
 from ledger.errors import Conflict, LedgerError, StoreError, VerificationError
 from ledger.records.record import Record

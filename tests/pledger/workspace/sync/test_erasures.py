@@ -10,17 +10,17 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from cli.commands import outbox
+from cli.commands.school import outbox
 from cli.terminal import prompts
 from ledger.errors import StoreError
 from ledger.records.erasure import DAYS_HIDDEN, ErasureProof
 from ledger.records.family import DAYS_TO_ERASE
 from ledger.records.requests import PAPER
 from ledger.records.slip import family_key, slip_key
-from node.record_store.records import BodyStore
-from node.records.erasure_proofs import ErasureProofs
-from node.records.read import RecordAccess
-from node.records.staff_questions import StaffQuestions
+from node.records.access.read import RecordAccess
+from node.records.erasure.erasure_proofs import ErasureProofs
+from node.records.store.records import BodyStore
+from node.records.sync.staff_questions import StaffQuestions
 from pledger.workspace.families.forms import countersign, enter, find_waiting
 from pledger.workspace.families.slips import make_slips
 from pledger.workspace.store.hidden import PROOFS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cli.terminal.advice import advice_for_error
+from cli.wording.advice import advice_for_error
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.origin import Place
 from ledger.schema.vocabulary import Scope

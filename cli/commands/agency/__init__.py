@@ -1,0 +1,1 @@
+"""The commands of an agency's operator and registrar."""

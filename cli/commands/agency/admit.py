@@ -1,0 +1,397 @@
+"""``pledger invite`` and ``pledger admit``: an agency's side of bringing in staff and other agencies."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.commands.agency.agency_prompts import node_passphrase, unlock_agency_root, warn_of_ending_rights
+from cli.commands.agency.new_agency import ask_networks, ask_school_details
+from cli.commands.agency.roster_text import describe_changes, members_table, show_ballot, voters_text
+from cli.terminal import output
+from cli.terminal.options import (
+    ISO_DATE,
+    OUTPUT_FILE,
+    about_options,
+    command,
+    dir_words,
+    directory_option,
+    network_option,
+    now,
+    overrule_option,
+    parse_networks,
+    passphrase_option,
+    root_key_option,
+    root_passphrase_option,
+    unit_of,
+    unit_options,
+    yes_option,
+)
+from cli.terminal.prompts import check_wanted
+from cli.terminal.steps import Step, step_lines, steps_value
+from cli.wording.answer import Part
+from ledger.governance.roster import Roster
+from ledger.schema.vocabulary import Scope
+from node.admin import admission
+from node.admin.founding import FIRST_ROLE, end_of_school_year
+from node.admin.grants import (
+    ALL_KINDS,
+    changed_about,
+    count_people,
+    grant_key,
+    open_agency,
+    registered_about,
+    scope_for,
+)
+from node.admin.local_address import command_url
+from node.admin.roster_votes import vote_as_agency
+from node.directory.config import Config, is_url, load_config
+from node.directory.networks import closed_network
+from node.directory.rosters import load_rosters
+from node.service.folder import ROOT_KEY_FILE
+from pledger.base.files import PUBLIC_MODE, is_present, replace_file
+from pledger.base.system import as_typed
+from pledger.client.networks import is_on_loopback
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.check_code import parse_code
+from pledger.protocol.invitation import Invitation, invitation_to
+from pledger.protocol.join_request import JoinRequest, NewMember, NewStaff
+from pledger.workspace.store.folder import check_unit
+
+
+@command("invite", "pledger invite", "pledger invite --school school-7")
+@unit_options
+@click.option("--url", help="The node's address to put in the invitation. Default: the address in node.toml.")
+@directory_option
+def invite(school: str | None, issuer: str | None, url: str | None, directory: Path) -> None:
+    """Print the invitation for staff, other agencies and auditors, and the steps by which they join.
+
+    The invitation is not secret and grants no rights. Still, send it through a channel that the recipient
+    trusts, because all later verification relies on it.
+
+    With --school or --issuer the invitation names that school, so its staff need not type its code. Release
+    0.1.0 cannot read such an invitation.
+    """
+    config = load_config(directory)
+    if url is not None and not is_url(url):
+        raise Usage("{url} is not a plain http or https URL, such as https://node.example:8700", url)
+    rosters = load_rosters(config)[0]
+    invitation = invitation_to(url or config.url, rosters)
+    if school is not None or issuer is not None:
+        unit, is_issuer = unit_of(school, issuer)
+        invitation = replace(invitation, unit=check_unit(unit), is_issuer=is_issuer)
+    for_staff, for_agency = _staff_steps(config, invitation), _agency_steps(config, rosters)
+    value = {"invitation": str(invitation), "url": invitation.url, "ledger_id": invitation.ledger_id.hex()}
+    output.show(value | {"staff": steps_value(for_staff), "agency": steps_value(for_agency)}, str(invitation))
+    output.remark(
+        "",
+        say(
+            "Keep your node running during these steps. Replace the words in capitals with real values; "
+            "FOLDER is a new folder."
+        ),
+        *step_lines(say("For staff:"), for_staff),
+        *step_lines(say("For another agency:"), for_agency),
+    )
+    if is_on_loopback(config.url):
+        output.remark(say("The address in node.toml, {url}, works only on this machine.", config.url))
+
+
+def _staff_steps(config: Config, invitation: Invitation) -> list[Step]:
+    """Return the instructions for new staff. On the node's own computer their command gets ``--home``,
+    because the default workspace may be in use."""
+    home = ["--home", "FOLDER"] if is_on_loopback(invitation.url) else []
+    school = [] if invitation.unit else ["--school", "SCHOOL"]
+    until = end_of_school_year(now().date())
+    return [
+        (
+            say(
+                "The new member of staff pastes the invitation into pledger office, or types this command, "
+                "and reads the CODE out to you"
+            ),
+            as_typed(["pledger", "join", str(invitation), *school, *home]),
+        ),
+        (
+            say("You grant the rights"),
+            f"pledger admit CODE --role {FIRST_ROLE} --until {until}{dir_words(config.directory)}",
+        ),
+    ]
+
+
+def _agency_steps(config: Config, rosters: Sequence[Roster]) -> list[Step]:
+    """Return the steps by which an agency joins, using the address in node.toml and not ``--url``."""
+    join = ["pledger", "join", str(invitation_to(config.url, rosters))]
+    url = [] if is_on_loopback(config.url) else ["--url", "URL"]
+    private = filter(None, (*config.networks, closed_network(config.url, config.url, config.networks)))
+    networks = [word for network in private for word in ("--network", str(network))]
+    root_key = [] if is_present(config.directory / ROOT_KEY_FILE) else ["--root-key", "ROOT_KEY"]
+    steps = [
+        (
+            say("The new agency creates its keys, and reads the CODE out to you"),
+            as_typed([*join, "--agency", "NAME", *url, *networks, "--dir", "FOLDER", "--no-wait"]),
+        )
+    ]
+    voting, accept = ["pledger", "admit", "CODE"], ["pledger", "join", "--dir", "FOLDER"]
+    agencies = rosters[-1].agencies
+    vote = say("Each of these agencies votes, with its own key and folder: {agencies}", ", ".join(agencies))
+    if len(agencies) == 1:
+        outsider = say(
+            "A ledger of two agencies needs an independent person, who creates a recovery key and reads the "
+            "RECOVERY_CODE out to both"
+        )
+        steps.append((outsider, as_typed([*join, "--recovery"])))
+        vote = say("You vote to admit the new agency")
+        voting.append("RECOVERY_CODE")
+        accept += ["--recovery-code", "RECOVERY_CODE"]
+    return [
+        *steps,
+        (vote, as_typed([*voting, *networks, *root_key]) + dir_words(config.directory)),
+        (say("The new agency accepts the roster"), as_typed(accept)),
+        (say("The new agency starts its node"), "pledger node run --dir FOLDER"),
+    ]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Rights:
+    """The options of ``pledger admit`` that set the rights of new staff."""
+
+    school: str | None
+    issuer: str | None
+    role: str | None
+    kinds: str | None
+    until: datetime.date | None
+    title: str | None
+    town: str | None
+    telephone: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Voting:
+    """The options of ``pledger admit`` that apply to a vote on new agencies."""
+
+    root_key_file: Path | None
+    networks: Sequence[str]
+    target: Path | None
+    may_overrule: bool
+
+
+@command(
+    "admit",
+    "pledger admit CODE --role clerk --until LAST_DAY",
+    "pledger admit CODE OTHER_CODE --root-key /media/stick/root.key",
+)
+@click.argument("codes", metavar="CODE...", nargs=-1, required=True)
+@click.option("--school", metavar="CODE", help="For staff: refuse a request for any other school.")
+@click.option("--issuer", metavar="CODE", help="For staff: refuse a request for any other issuer.")
+@click.option("--role", help="For staff: a role in the record schema, such as clerk.")
+@click.option(
+    "--kinds",
+    help="For staff: kinds of records, separated by commas; all (the default); or none, for a key that only "
+    "confirms colleagues' actions.",
+)
+@click.option("--until", type=ISO_DATE, help="For staff: the last day on which the rights are valid.")
+@about_options
+@root_key_option
+@network_option
+@click.option(
+    "-o",
+    "target",
+    type=OUTPUT_FILE,
+    help="Write the draft roster to this file instead of voting, so that you can sign it on another machine.",
+)
+@overrule_option
+@yes_option
+@click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml.")
+@directory_option
+@passphrase_option
+@root_passphrase_option
+def admit(
+    codes: Sequence[str],
+    yes: bool,
+    url: str | None,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+    **typed: Any,
+) -> None:
+    """Admit staff or agencies, by the check codes that they read out to you.
+
+    Staff get their rights at once. A new agency needs the votes of the agencies in the roster: each of them
+    enters the same codes, and the nodes collect the votes. If the ledger has only one agency, admit two more
+    at once, or admit one together with the independent person who holds the new recovery key.
+    """
+    voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
+    codes = list(dict.fromkeys(map(parse_code, codes)))
+    config, rights = load_config(directory), _Rights(**typed)
+    url = url or command_url(config)
+    is_staff = any(value is not None for value in typed.values())
+    requests = [admission.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes]
+    if not is_staff and not isinstance(requests[0].applicant, NewStaff):
+        _admit_agencies(config, url, requests, _Voting(**voting), root_passphrase_file, yes=yes)
+    elif any(voting.values()):
+        raise Usage("--root-key, --network, -o and --overrule are for agencies, and not for staff")
+    else:
+        _admit_staff(config, url, requests, rights, passphrase_file, yes=yes)
+
+
+def _admit_staff(
+    config: Config,
+    url: str,
+    requests: Sequence[JoinRequest],
+    rights: _Rights,
+    passphrase_file: Path | None,
+    *,
+    yes: bool,
+) -> None:
+    """Show the applicants' school, ask the user to confirm, and grant rights to their keys."""
+    with output.progress() as progress:
+        authority = admission.own_authority(config, url, progress, output.remark)
+    applicants = {admission.check_new_staff(config, request, authority) for request in requests}
+    if len(applicants) > 1:
+        raise Usage("these requests are for different schools: admit the staff of one school at a time")
+    [applicant], agency, today = applicants, open_agency(config.directory, url), now().date()
+    if (rights.school, rights.issuer) != (None, None):
+        unit, is_issuer = unit_of(rights.school, rights.issuer)
+        admission.check_requested_unit(applicant, unit, is_issuer=is_issuer)
+    role, until = _ask_role_and_day(applicant, rights, today)
+    schema, kinds = agency.roster.record_schema, rights.kinds or ALL_KINDS
+    scope = scope_for(schema, role, kinds, unit=applicant.unit, is_issuer=applicant.is_issuer)
+    registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
+    known = registered_about(agency.outbox(registrar), scope.unit)
+    names = (rights.title, rights.town, rights.telephone)
+    if known is None:
+        output.remark(say("You have not granted any rights for {unit} before.", scope.unit))
+        if rights.title is None:
+            names = ask_school_details(*names)
+    elif rights.title not in (None, known.title):
+        warning = say(
+            "Warning: {unit} already has staff, and is currently called {title}.",
+            unit=scope.unit,
+            title=known.title,
+        )
+        output.remark(warning)
+    scope = replace(scope, about=changed_about(known, *names))
+    check_wanted(say("Grant these rights?"), _rights_text(scope, until), yes=yes)
+    granted = []
+    for request in requests:
+        sent = grant_key(agency, registrar, request.key, scope, now(), valid_from=today, valid_until=until)
+        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        granted.append({"check_code": request.check_code, "key": request.key.hex(), "index": sent.index()})
+    value = {"role": role, "unit": scope.unit, "kinds": list(scope.kinds), "until": until.isoformat()}
+    output.show(
+        value | {"is_issuer": scope.is_issuer, "granted": granted},
+        *(
+            say("{code} is admitted: {rights}", code=one["check_code"], rights=_rights_text(scope, until))
+            for one in granted
+        ),
+    )
+    if count_people(agency.outbox(registrar), scope.unit) == 1:
+        output.remark(
+            say(
+                "Only one person at {unit} has a key. Entering a paper consent form takes two people: admit "
+                "a second member of staff.",
+                scope.unit,
+            )
+        )
+    warn_of_ending_rights(config.directory, today)
+
+
+def _ask_role_and_day(
+    applicant: NewStaff, rights: _Rights, today: datetime.date
+) -> tuple[str, datetime.date]:
+    """Return the role and the last day of a grant. Without a terminal, the options have to name both."""
+    role, until = rights.role, rights.until
+    if role is None or until is None:
+        if not output.is_attended():
+            raise Usage("a member of staff of {unit} asks for rights: add --role and --until", applicant.unit)
+        output.remark(say("A member of staff of {unit} asks for rights.", applicant.unit))
+        role = role or output.ask_line(say("Role"), FIRST_ROLE)
+        proposed = end_of_school_year(today).isoformat()
+        until = until or ISO_DATE.convert(output.ask_line(say("Rights valid until"), proposed), None, None)
+    if until < today:
+        raise Usage("--until {day} is in the past", until)
+    return role, until
+
+
+def _rights_text(scope: Scope, until: datetime.date) -> str:
+    unit = f"{scope.unit} ({scope.about.title})" if scope.about else scope.unit
+    if scope.is_issuer:
+        unit = say("the issuer {unit}, which adds results to the portfolios of all schools", unit)
+    return say(
+        "{role} of {unit}; kinds of records: {kinds}; until {day}",
+        role=scope.role,
+        unit=unit,
+        kinds=len(scope.kinds),
+        day=until,
+    )
+
+
+def _admit_agencies(
+    config: Config,
+    url: str,
+    requests: Sequence[JoinRequest],
+    voting: _Voting,
+    root_passphrase_file: Path | None,
+    *,
+    yes: bool,
+) -> None:
+    """Show the next roster, ask for confirmation, and vote with the root key."""
+    plan = admission.plan_admission(config, requests)
+    before, draft = plan.ballot.before, plan.ballot.draft
+    urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
+    known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
+    networks = ask_networks(config.url, urls, known)
+    output.remark_parts(*describe_changes(before, draft), members_table(draft), *_warnings(plan))
+    if voting.target is None:
+        check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
+        root = unlock_agency_root(config.directory, voting.root_key_file, root_passphrase_file)
+        vote = vote_as_agency(draft, draft.ledger, config, root, may_overrule=voting.may_overrule)
+        ballot = admission.cast_votes(config, plan.ballot, [vote.signed_note])
+        if ballot.is_carried:
+            admission.wait_for_roster(url, draft.version)
+        show_ballot(ballot)
+    else:
+        replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
+        here = dir_words(config.directory)
+        output.show(
+            {"draft": str(voting.target), "version": draft.version},
+            say(
+                "Next: {command}",
+                f"pledger roster sign {voting.target} --root-key ROOT_KEY -o vote.sig{here}",
+            ),
+            say("Then: {command}", f"pledger roster post {voting.target} vote.sig{here}"),
+        )
+    if networks != list(config.networks):
+        admission.open_networks(config, networks)
+        output.remark(
+            say(
+                "A private network was added to node.toml. Restart the node so that it can connect to that "
+                "network."
+            )
+        )
+
+
+def _warnings(plan: admission.AdmissionPlan) -> list[Part]:
+    """Return the warnings for a voter: votes for a competing draft, and a quorum that needs every agency."""
+    draft, lines = plan.ballot.draft, list[Part]()
+    if plan.other_voters:
+        lines.append(
+            say(
+                "Warning: {voters} voted for another draft of this roster version. All agencies have to "
+                "admit the same check codes, and your key signs only one draft.",
+                voters_text(plan.ballot.before, plan.other_voters),
+            )
+        )
+    if draft.quorum == len(draft.agencies):
+        lines.append(
+            say("With fewer than four agencies, no new entry can be certified while any node is offline.")
+        )
+    return lines
+
+
+COMMANDS = [invite, admit]

@@ -1,0 +1,347 @@
+"""``pledger agency``: makes an agency, issues the next card, and changes the passphrases of key files.
+
+A card has new keys, registrars or addresses. The root key signs the card. There are three steps, on the same
+machine or on separate machines:
+- ``agency card`` makes the new secrets and drafts the card, on the machine with the key files of node and
+  registrar.
+- ``agency sign`` signs the draft, on the machine with the root key.
+- ``agency post`` sends the signed card to the node.
+
+With the root key at hand, ``agency card --root-key`` does all three.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import click
+
+from cli.commands.agency.agency_prompts import (
+    NODE_KEYS,
+    check_registrars,
+    node_passphrase,
+    passphrase_for,
+    registrar_option,
+    registrar_options,
+    unlock_root_key,
+    write_entry_file,
+)
+from cli.commands.agency.node_commands import NodeCommands
+from cli.terminal import output
+from cli.terminal.options import (
+    EXISTING_FILE,
+    FILE,
+    HEX32,
+    LOG_PLACE,
+    OUTPUT_FILE,
+    command,
+    directory_option,
+    group,
+    now,
+    passphrase_option,
+    root_passphrase_option,
+)
+from cli.terminal.prompts import ask_new_passphrase, take_passphrase
+from cli.wording.answer import Table
+from ledger.governance.events import Card
+from ledger.origin import Place
+from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
+from node.admin.cards import (
+    CardChanges,
+    PostedEntry,
+    apply_card,
+    moved_config,
+    plan_card,
+    post_entry,
+    post_entry_file,
+    read_card_draft,
+    sign_card,
+)
+from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
+from node.directory.config import Config, load_config
+from node.directory.rosters import load_rosters
+from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
+from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.keyfile import (
+    read_passphrase,
+)
+from pledger.errors import Usage
+
+
+@command(
+    "new",
+    "pledger agency new lyceum --title 'Wrenshire Lyceum' --ledger portfolio --url https://lyceum.example "
+    "--dir lyceum --root-key /media/stick/lyceum.key",
+)
+@click.argument("agency")
+@click.option("--title", required=True, help="The name by which families know the agency.")
+@click.option("--ledger", required=True, help="Name of the ledger, the same for all its agencies.")
+@click.option("--url", required=True, help="The URL at which the other agencies reach this node.")
+@click.option("--listen", help="Address and port to listen on. Default: taken from --url.")
+@click.option(
+    "--root-key", "root_key_file", type=FILE, help="Where to write the root key; otherwise into --dir."
+)
+@directory_option
+@passphrase_option
+@root_passphrase_option
+def new(
+    agency: str,
+    title: str,
+    ledger: str,
+    url: str,
+    listen: str | None,
+    root_key_file: Path | None,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+) -> None:
+    """Create an agency: its directory, its configuration, the node's keys and the root key."""
+    if root_key_file is not None:
+        check_new_key_file(root_key_file)
+    plan = plan_agency(
+        directory,
+        ledger=ledger,
+        agency=agency,
+        title=title,
+        url=url,
+        listen=listen,
+        root_key_file=root_key_file,
+    )
+    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
+    root_passphrase = take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True)
+    made = apply_agency(plan, passphrase, root_passphrase)
+    is_on_server = made.is_root_key_on_server
+    output.show(
+        public_value(made.public) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
+        f"created agency {agency} in {directory}",
+        f"  the root key is {plan.root_key_file}: keep it and its passphrase away from the server, "
+        "in two copies",
+        *(
+            ["  warning: the root key is on the node's own disk: move it to a USB drive now"]
+            if is_on_server
+            else []
+        ),
+        f"  send {directory / PUBLIC_FILE} to the colleague who drafts the roster (pledger roster draft)",
+    )
+
+
+@command("passphrase", "pledger agency passphrase", "pledger agency passphrase /media/stick/root.key")
+@click.argument("files", nargs=-1, type=EXISTING_FILE)
+@click.option(
+    "--new-passphrase-file",
+    type=EXISTING_FILE,
+    help="File with the new passphrase; otherwise the command asks for it.",
+)
+@directory_option
+@passphrase_option
+def passphrase(
+    files: Sequence[Path], new_passphrase_file: Path | None, directory: Path, passphrase_file: Path | None
+) -> None:
+    """Change the passphrase of the node's keys, or of the key files that are named, such as the root key.
+
+    Existing copies of the key files still open with the old passphrase.
+    """
+    plan = plan_passphrase_change(directory, files)
+    if files:
+        old = take_passphrase(passphrase_file, f"the keys in {plan.paths[0]}", is_root=plan.is_root)
+    else:
+        old = node_passphrase(directory, passphrase_file)
+    if new_passphrase_file is None and not output.is_attended():
+        raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
+    new = read_passphrase({}, new_passphrase_file) or ask_new_passphrase("New passphrase")
+    changed = apply_passphrase_change(plan, old, new)
+    is_stored = not files and read_stored_passphrase(directory) is not None
+    if is_stored:
+        store_passphrase(directory, new)
+    output.show(
+        {"changed": list(map(str, changed))},
+        *(f"changed {path}" for path in changed),
+        "  next: replace the other copies of this file"
+        if plan.is_root
+        else "  next: make a backup"
+        if is_stored
+        else "  next: save it in /var/lib/pledger/AGENCY.passphrase, restart the service and make a backup",
+    )
+
+
+@command(
+    "card",
+    "pledger agency card --url https://new.example --root-key /media/stick/root.key",
+    "pledger agency card --rotate witness --rotate node -o card.draft",
+)
+@click.option(
+    "--rotate", multiple=True, type=click.Choice(ROTATED), help="Which of the agency's keys to replace."
+)
+@click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of a registrar to add.")
+@click.option(
+    "--drop-registrar", "drop", multiple=True, type=HEX32, help="Public key of a registrar to remove."
+)
+@click.option(
+    "--void-from",
+    type=LOG_PLACE,
+    help="Cancel the grants that the removed registrars made from this position in the log onwards.",
+)
+@click.option("--url", "urls", multiple=True, help="The node's new URL.")
+@click.option("--listen", help="The new address and port to bind; only with --url and --root-key.")
+@click.option(
+    "-o", "target", type=OUTPUT_FILE, help="Write the draft to this file, for `pledger agency sign`."
+)
+@click.option(
+    "--root-key",
+    "key_file",
+    type=EXISTING_FILE,
+    help="Sign the card with this key and post it, without a draft.",
+)
+@directory_option
+@passphrase_option
+@root_passphrase_option
+def card(
+    rotate: Sequence[str],
+    add: Sequence[bytes],
+    drop: Sequence[bytes],
+    void_from: Place | None,
+    urls: Sequence[str],
+    listen: str | None,
+    target: Path | None,
+    key_file: Path | None,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+) -> None:
+    """Draft the agency's next card (its certificate of keys and addresses), and store any new keys in the key
+    files.
+
+    The current keys stay in the files, so nothing changes until the card is in the log.
+    """
+    ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
+    if (target is None) == (key_file is None):
+        raise Usage("give either --root-key FILE, to sign and post the card now, or -o FILE for a draft")
+    if key_file and ours:
+        raise Usage(
+            "the node must load its new keys before the card is posted: use -o FILE instead of --root-key"
+        )
+    if listen and not (urls and key_file):
+        raise Usage("give --listen only with --url and --root-key; otherwise write it into node.toml")
+    config = load_config(directory)
+    plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=void_from, urls=urls))
+    if urls:
+        moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
+    root = unlock_root_key(key_file, root_passphrase_file) if key_file else None
+    draft = apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file))
+    following = plan.draft.card
+    if root is not None:
+        posted = post_entry(config, sign_card(plan.draft, root, now()), listen=listen)
+        _show_posted(config, posted, _card_table(plan.before, following))
+        return
+    assert target is not None
+    replace_file(target, draft, mode=PUBLIC_MODE)
+    output.show(
+        {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
+        f"drafted card {following.number} of {config.agency}: {target}",
+        _card_table(plan.before, following),
+        *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
+        f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
+        f"{registrar_options(following)}",
+    )
+
+
+@command("sign", "pledger agency sign card.draft --root-key /media/stick/root.key -o card.entry")
+@click.argument("draft", type=EXISTING_FILE)
+@click.option("--root-key", "key_file", required=True, type=EXISTING_FILE, help="The agency's root key file.")
+@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the signed card to this file.")
+@registrar_option
+@root_passphrase_option
+def sign(
+    draft: Path, key_file: Path, target: Path, registrars: Sequence[bytes], root_passphrase_file: Path | None
+) -> None:
+    """Sign a drafted card with the root key. Needs only the draft and the key file."""
+    unsigned = read_card_draft(draft)
+    drafted = unsigned.card
+    check_registrars(drafted, registrars)
+    entry = sign_card(unsigned, unlock_root_key(key_file, root_passphrase_file), now())
+    write_entry_file(target, entry)
+    output.show(
+        {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
+        f"signed card {drafted.number} of {unsigned.agency} in ledger {unsigned.ledger_id.hex()}: {target}",
+        _card_table(None, drafted),
+        f"  next: pledger agency post {target} --dir (the agency's directory)",
+    )
+
+
+@command("post", "pledger agency post card.entry")
+@click.argument("entry_file", type=EXISTING_FILE)
+@click.option("--url", help="The node's URL. Default: the URL in node.toml.")
+@directory_option
+def post(entry_file: Path, url: str | None, directory: Path) -> None:
+    """Send an entry that the root key signed to the node, which appends it to the log."""
+    config = load_config(directory)
+    _show_posted(config, post_entry_file(config, entry_file, url))
+
+
+COMMANDS = [
+    group(
+        "agency",
+        "Create an agency, and change its keys, addresses and passphrases.",
+        new,
+        card,
+        sign,
+        post,
+        passphrase,
+    )
+]
+
+
+def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
+    """Print the entry's index in the log, the consequences of a new address, and the next command."""
+    output.show(
+        {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
+        f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
+        *tables,
+        *(_move_lines(config, posted.new_url) if posted.new_url else ()),
+        f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
+    )
+
+
+def _move_lines(config: Config, url: str) -> Iterator[str]:
+    yield f"  the address is now {url}, also in node.toml"
+    if len(load_rosters(config)[0][-1].agencies) > 1:
+        yield "  the node notifies the other agencies, and staff computers get the new address from them"
+    else:
+        yield f"  if the old address no longer works, each member of staff must run: pledger join {url}"
+    yield "  existing slips, links and awards still use the old address: keep it working, or reissue them"
+    yield f"  next: {NodeCommands(config.directory).restart}"
+
+
+def _card_table(before: Card | None, following: Card) -> Table:
+    """Return a table of the keys and addresses on a card. Values that ``before`` lacks are marked as new."""
+    rows = [
+        [what, "" if before is None or value in was else "new", value]
+        for what, value, was in _card_rows(before, following)
+    ]
+    return Table(columns=["what", "", "value"], rows=rows)
+
+
+def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
+    """Yield (label, value, values on the previous card) for each key and address on ``following``.
+
+    Then yield a row for each registrar whose grants the card cancels.
+    """
+    old = [before] if before else []
+    for what, values in _card_values(following).items():
+        earlier = [value for card in old for value in _card_values(card)[what]]
+        yield from ((what, value, earlier) for value in values)
+    for key, place in following.void_from.items():
+        yield "cancel the grants made by", f"{key.hex()} since {place.era}:{place.index}", []
+
+
+def _card_values(card: Card) -> dict[str, list[str]]:
+    return {
+        "witness key": [card.witness_key.hex()],
+        "node key": [card.node_key.hex()],
+        "system keys": [key.hex() for key in card.system_keys],
+        "sealing key": [card.sealing_key.hex()],
+        "registrar keys": [key.hex() for key in card.registrar_keys],
+        "addresses": list(card.urls),
+    }

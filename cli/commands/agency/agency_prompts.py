@@ -1,0 +1,118 @@
+"""Unlocks an agency's keys, has the operator confirm registrar keys, and writes what the root key signed."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from datetime import date
+from functools import partial
+from pathlib import Path
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import HEX32
+from cli.terminal.prompts import check_wanted, take_passphrase, unlock
+from cli.wording.answer import Table
+from ledger.entry import Entry
+from ledger.governance.events import Card
+from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
+from node.admin.renewal import stored_ending_warnings
+from node.directory.stored_passphrase import read_stored_passphrase
+from node.service.folder import ROOT_KEY_FILE
+from pledger.base import system
+from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.keyfile import read_passphrase
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.entries import format_entry_file
+
+NODE_KEYS = "the node's keys"
+"""How commands name the keys of node and registrar when they ask for the passphrase."""
+
+
+registrar_option = click.option(
+    "--registrar",
+    "registrars",
+    multiple=True,
+    type=HEX32,
+    help="Confirm a registrar's public key in the draft. Without a terminal, you must confirm every key this "
+    "way.",
+)
+
+
+def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
+    """Return the root key in a key file; raise `Usage` before asking if the file has no root key."""
+    what = say("the root key in {path}", path)
+    with system.as_caller():
+        check_root_key_file(path)
+        return unlock(partial(read_root_key, path), root_passphrase_file, what, is_root=True)
+
+
+def unlock_agency_root(
+    directory: Path, root_key_file: Path | None, root_passphrase_file: Path | None
+) -> RootKey:
+    """Return the root key in the file of ``--root-key``, or else the root key in the agency's directory."""
+    return unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
+
+
+def ask_root_key_file() -> Path | None:
+    """Return the root key's file that a person names; None without a terminal, or without an answer."""
+    typed = output.ask_line(say("Path to the agency's root key file on its USB drive (Enter to skip)"))
+    return Path(typed).expanduser() if typed else None
+
+
+def write_entry_file(target: Path, entry: Entry) -> None:
+    """Write an entry that the root key signed to a file, to be carried to the node. It contains no secret."""
+    replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
+
+
+def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
+    """Return the passphrase of a node's keys: from the file, the stored passphrase, or `take_passphrase`.
+
+    The stored passphrase comes before the environment, which may hold the passphrase of a staff key.
+    """
+    stored = None if passphrase_file else read_stored_passphrase(directory)
+    return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new)
+
+
+def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str | None:
+    """Return the node's passphrase from a file or the environment, without prompting, or else None."""
+    stored = None if passphrase_file else read_stored_passphrase(directory)
+    return stored or read_passphrase(os.environ, passphrase_file)
+
+
+def warn_of_ending_rights(directory: Path, today: date) -> None:
+    """Remind a registrar of the staff keys whose rights end soon."""
+    output.remark(*stored_ending_warnings(directory, today))
+
+
+def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | None) -> str | None:
+    """Return the passphrase of the node's keys; None, without asking, if there is no new key to store."""
+    return None if rotation.is_stored else node_passphrase(directory, passphrase_file)
+
+
+def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
+    """Ask the user to confirm the registrar keys on a drafted card, except the keys in ``named``.
+
+    Raises `click.Abort` if the answer is no, and `Usage` if there is no terminal. The draft comes from a
+    file, to which somebody could have added an accomplice's key. Forged node keys need no such check: they
+    would be noticed, because the node must have their secrets.
+    """
+    unknown = [key.hex() for key in drafted.registrar_keys if key not in named]
+    if unknown and not output.is_attended():
+        raise Usage(
+            "the draft allows these keys to grant rights to staff: {unknown}. If they belong to your "
+            "registrars, confirm each with --registrar KEY",
+            ", ".join(unknown),
+        )
+    if unknown:
+        table = Table(columns=["registrar keys"], rows=[[key] for key in unknown])
+        check_wanted(
+            "These keys can grant rights to staff. Are they your registrars' keys?", table, yes=False
+        )
+
+
+def registrar_options(drafted: Card) -> str:
+    """Return ``--registrar KEY`` options for a card's registrars. ``sign`` then refuses a changed draft."""
+    return " ".join(f"--registrar {key.hex()}" for key in drafted.registrar_keys)

@@ -1,0 +1,616 @@
+"""The registrar's commands of ``pledger staff``: grant, renew, widen, revoke, list and recorded.
+
+``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
+
+The command reads only the public log, and opens no record of a child. An entry shows the author's key and the
+number of records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So
+the result is an estimate, and says nothing about a pupil, class or mark.
+
+This module is loaded with the whole group. The commands import ``node.admin`` when they run, so that the
+commands of staff load no server code.
+"""
+
+from __future__ import annotations
+
+import csv
+import datetime
+import io
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import (
+    FOLDER,
+    HEX32,
+    ISO_DATE,
+    LOG_PLACE,
+    OUTPUT_FILE,
+    Decorated,
+    about_options,
+    as_folder_owner,
+    command,
+    default_directory,
+    home_option,
+    now,
+    passphrase_option,
+    unit_of,
+    unit_options,
+    yes_option,
+)
+from cli.terminal.prompts import (
+    check_wanted,
+    open_session,
+)
+from cli.wording.answer import Part, Table
+from ledger.crypto import SigningKey
+from ledger.days import day_of
+from ledger.entry import RECORDS_PUBLIC_MAX
+from ledger.errors import LedgerError
+from ledger.governance.authorization import Authority
+from ledger.governance.events import Grant
+from ledger.origin import Place
+from ledger.schema.vocabulary import Scope
+from ledger.sentence import Sentence
+from pledger.base.files import create_file
+from pledger.base.system import as_typed
+from pledger.errors import Usage
+from pledger.i18n import headings, say, translated
+from pledger.workspace.store.folder import (
+    open_workspace,
+)
+from pledger.workspace.sync.checked_log import state_at_node
+
+if TYPE_CHECKING:
+    from node.admin.grants import AgencyDirectory, SentEntry, StaffGrant
+    from node.admin.renewal import RenewalPlan, Widening
+
+
+def agency_options(function: Decorated) -> Decorated:
+    """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
+    directory = click.Path(path_type=Path, file_okay=False, exists=True)
+    for option in (
+        click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml."),
+        click.option("--agency-dir", type=directory, default=default_directory, help="The agency directory."),
+    ):
+        function = option(function)
+    return function
+
+
+@command(
+    "grant",
+    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --kinds all --from "
+    "2026-09-01 --until LAST_DAY",
+)
+@click.argument("key", type=HEX32)
+@click.option("--role", required=True, help="A role in the record schema, such as clerk.")
+@unit_options
+@about_options
+@click.option(
+    "--kinds",
+    required=True,
+    help="Kinds of records, separated by commas; or all, for every kind that the role may read or write; or "
+    "none, for a key that only confirms colleagues' actions.",
+)
+@click.option(
+    "--from", "valid_from", type=ISO_DATE, required=True, help="The first day on which the rights are valid."
+)
+@click.option(
+    "--until", "valid_until", type=ISO_DATE, required=True, help="The last day on which the rights are valid."
+)
+@agency_options
+@passphrase_option
+@as_folder_owner
+def grant_command(
+    key: bytes,
+    role: str,
+    school: str | None,
+    issuer: str | None,
+    title: str | None,
+    town: str | None,
+    telephone: str | None,
+    kinds: str,
+    valid_from: datetime.date,
+    valid_until: datetime.date,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Grant the staff KEY a role at a school or issuer, for a period and for certain kinds of records.
+
+    A school's key writes to that school's portfolios. The key of an issuer, such as an examination office or
+    a club, can also add its results to the portfolios of all schools. The public log shows the key and the
+    dates; everything else is stored there only as a salted hash.
+    """
+    from node.admin.grants import (
+        changed_about,
+        count_people,
+        grant_key,
+        open_agency,
+        registered_about,
+        scope_for,
+    )
+
+    if valid_from > valid_until:
+        raise Usage(
+            "--from {first_day} is after --until {last_day}", first_day=valid_from, last_day=valid_until
+        )
+    agency = open_agency(agency_dir, url)
+    unit, is_issuer = unit_of(school, issuer)
+    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
+    registrar = _unlock_registrar(agency, passphrase_file)
+    about = changed_about(registered_about(agency.outbox(registrar), unit), title, town, telephone)
+    scope = replace(scope, about=about)
+    sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
+    value = {"key": key.hex(), "role": role, "unit": unit, "is_issuer": is_issuer, "kinds": list(scope.kinds)}
+    value |= {
+        "from": valid_from.isoformat(),
+        "until": valid_until.isoformat(),
+        "about": about and asdict(about),
+    }
+    line = say(
+        "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
+        role=role,
+        unit=unit,
+        count=len(scope.kinds),
+        first_day=valid_from,
+        last_day=valid_until,
+        plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
+    )
+    _show_sent(agency, sent, value, line)
+    if count_people(agency.outbox(registrar), unit) == 1:
+        _advise_second_key(unit)
+
+
+def _advise_second_key(unit: str) -> None:
+    output.remark(
+        say(
+            "{unit} has only one key so far. Some tasks need two people: entering a family's paper consent "
+            "form, issuing an additional slip, and erasing records entered for the wrong child. Grant a "
+            "second key, for example to the head teacher (--kinds none)",
+            unit,
+        )
+    )
+
+
+@command("renew", "pledger staff renew --until LAST_DAY")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--until", type=ISO_DATE, required=True, help="The last day on which the rights are valid.")
+@yes_option
+@agency_options
+@passphrase_option
+@as_folder_owner
+def renew_command(
+    school: str | None,
+    until: datetime.date,
+    yes: bool,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Renew all grants of a school or of the agency, with the same roles and kinds.
+
+    If a key has several grants at a school, the grants that expire last are renewed. Revoked keys, void
+    grants and grants that expired more than 30 days ago are skipped. First revoke the keys of staff who have
+    left.
+    """
+    from cli.commands.agency.agency_prompts import warn_of_ending_rights
+    from node.admin.grants import newest_authority, open_agency
+    from node.admin.renewal import plan_renewal, unread_keys
+
+    today = now().date()
+    if until < today:
+        raise Usage("--until {day} is in the past", until)
+    agency = open_agency(agency_dir, url)
+    with output.progress() as progress:
+        authority = newest_authority(agency, progress, output.remark)
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    grants = _grants_at(school, authority, scopes)
+    plan = plan_renewal(grants, today, until)
+    if plan.due:
+        rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
+        table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
+        check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
+    renewed = [replace(grant, first_day=max(today, grant.first_day), last_day=until) for grant in plan.due]
+    _send_grants(agency, registrar, renewed)
+    narrow = _too_narrow(agency, [*grants, *renewed])
+    _show_renewed(plan, unread_keys(authority, scopes, today, until), until, narrow)
+    _advise_widening(narrow, agency.path, url, passphrase_file, school)
+    warn_of_ending_rights(agency.path, today)
+
+
+def _grants_at(school: str | None, authority: Authority, scopes: Mapping[bytes, Scope]) -> list[StaffGrant]:
+    """Return the grants of a school, or with None of all schools. Raise `Usage` for an unknown school."""
+    from node.admin.renewal import known_grants
+
+    grants = [grant for grant in known_grants(authority, scopes) if school in (None, grant.scope.unit)]
+    if school and not grants:
+        raise _no_grant_error(school)
+    return grants
+
+
+def _send_grants(agency: AgencyDirectory, registrar: SigningKey, grants: Sequence[StaffGrant]) -> None:
+    from node.admin.grants import grant_keys
+
+    for start in range(0, len(grants), RECORDS_PUBLIC_MAX):
+        sent = grant_keys(agency, registrar, grants[start : start + RECORDS_PUBLIC_MAX], now())
+        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        sent.index()
+
+
+def _no_grant_error(unit: str) -> Usage:
+    return Usage("no grant for {unit} was found: pledger staff list shows the codes", repr(unit))
+
+
+def _show_renewed(
+    plan: RenewalPlan, unread: Sequence[bytes], until: datetime.date, narrow: Sequence[Widening]
+) -> None:
+    """Show the number of renewed grants, and each grant that was not renewed, with the reason."""
+
+    def value_of(grant: StaffGrant) -> dict[str, Any]:
+        scope = grant.scope
+        return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "kinds": list(scope.kinds)}
+
+    no_content = say("granted by another registrar, and the node's database cannot be read from here")
+    left_out = [
+        *(value_of(grant) | {"why": translated(why)} for grant, why in plan.left_out),
+        *({"key": key.hex(), "school": None, "role": None, "why": no_content} for key in unread),
+    ]
+    rows = [(row["key"], row["school"] or "", row["role"] or "", row["why"]) for row in left_out]
+    table = Table(columns=headings(["key", "school", "role", "reason"]), rows=rows)
+    heading = say("These grants were not renewed. If the rights are still needed: pledger staff grant")
+    output.show(
+        {
+            "until": until.isoformat(),
+            "renewed": list(map(value_of, plan.due)),
+            "left_out": left_out,
+            "too_narrow": list(map(_widening_value, narrow)),
+        },
+        say("grants renewed until {day}: {grants}", day=until, grants=len(plan.due)),
+        *(list[Part]([heading, table]) if rows else []),
+        *_narrow_parts(narrow),
+    )
+
+
+@command("widen", "pledger staff widen", "pledger staff widen --school school-12")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--key", "keys", type=HEX32, multiple=True, help="Only the grants of this staff key.")
+@yes_option
+@agency_options
+@passphrase_option
+@as_folder_owner
+def widen_command(
+    school: str | None,
+    keys: tuple[bytes, ...],
+    yes: bool,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Extend old grants made with --kinds all to the kinds of records that their role may read now.
+
+    In release 0.1.0, --kinds all covered only the kinds that a role writes, so a head teacher could not read
+    marks. A change of the record schema can also leave grants incomplete. The role and the expiry date stay
+    the same. Grants made with --kinds none, or with a list of kinds, do not change.
+    """
+    from node.admin.grants import newest_authority, open_agency
+
+    agency = open_agency(agency_dir, url)
+    with output.progress() as progress:
+        authority = newest_authority(agency, progress, output.remark)
+    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+    grants = _grants_at(school, authority, scopes)
+    if unknown := set(keys).difference(grant.key for grant in grants):
+        raise Usage(
+            "no grant for the key {key} was found: pledger staff list shows the keys", min(unknown).hex()
+        )
+    narrow = _too_narrow(agency, [grant for grant in grants if not keys or grant.key in keys])
+    if narrow:
+        check_wanted(say("Add these kinds of records to the grants?"), _narrow_table(narrow), yes=yes)
+    _send_grants(agency, registrar, [widening.wider for widening in narrow])
+    output.show(
+        {"widened": list(map(_widening_value, narrow))},
+        say("grants extended to more kinds of records: {grants}", len(narrow)),
+    )
+
+
+def _too_narrow(agency: AgencyDirectory, grants: Sequence[StaffGrant]) -> list[Widening]:
+    from node.admin.renewal import plan_widening
+
+    return plan_widening(grants, [roster.record_schema for roster in agency.rosters], now().date())
+
+
+def _widening_value(widening: Widening) -> dict[str, Any]:
+    grant, scope = widening.wider, widening.wider.scope
+    return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "lacks": list(widening.added)}
+
+
+def _narrow_table(narrow: Sequence[Widening]) -> Table:
+    values = map(_widening_value, narrow)
+    rows = [(row["key"][:16], row["school"], row["role"], ", ".join(row["lacks"])) for row in values]
+    return Table(columns=headings(["key", "school", "role", "kinds"]), rows=rows)
+
+
+def _narrow_parts(narrow: Sequence[Widening]) -> list[Part]:
+    heading = say("These grants lack the following kinds of records, which the role is allowed to read:")
+    return [heading, _narrow_table(narrow)] if narrow else []
+
+
+def _advise_widening(
+    narrow: Sequence[Widening],
+    directory: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+    school: str | None,
+) -> None:
+    """Print the command that widens the grants, with the options that the registrar has just used."""
+    options = {
+        "--school": school,
+        "--agency-dir": directory,
+        "--node": url,
+        "--passphrase-file": passphrase_file,
+    }
+    words = [str(word) for option, value in options.items() if value for word in (option, value)]
+    if narrow:
+        output.remark(say("To add the missing kinds, type: pledger staff widen {options}", as_typed(words)))
+
+
+@command("revoke", "pledger staff revoke KEY")
+@click.argument("key", type=HEX32)
+@click.option(
+    "--suspect-from",
+    type=LOG_PLACE,
+    help="Mark the key's entries as suspect from this position in the log onwards.",
+)
+@agency_options
+@passphrase_option
+@as_folder_owner
+def revoke_command(
+    key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
+) -> None:
+    """Revoke the staff KEY. Its earlier records stay valid; a revoked key can never get rights again."""
+    from node.admin.grants import open_agency, revoke_key
+
+    agency = open_agency(agency_dir, url)
+    sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
+    suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
+    value = {"key": key.hex(), "suspect_from": suspect}
+    line = (
+        say("revoked")
+        if suspect is None
+        else say("revoked; its entries from {suspect} on are marked suspect", suspect)
+    )
+    _show_sent(agency, sent, value, line)
+
+
+def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
+    from cli.commands.agency.agency_prompts import node_passphrase
+
+    return agency.unlock(node_passphrase(agency.path, passphrase_file))
+
+
+def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], line: str) -> None:
+    """Print the log index of a grant or revocation; raise the error if it was not accepted."""
+    from cli.commands.agency.agency_prompts import warn_of_ending_rights
+
+    output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+    index = sent.index()
+    output.show(
+        {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
+        line,
+        say("this is entry {index} in the agency's log", index),
+    )
+    warn_of_ending_rights(agency.path, now().date())
+
+
+@command("list", "pledger staff list", "pledger staff list --school school-1")
+@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option(
+    "--agency-dir", type=FOLDER, help="The agency's directory. Use it to list the grants as a registrar."
+)
+@click.option("--node", "url", metavar="URL", help="The node's URL, if it differs from the configured one.")
+@home_option
+@passphrase_option
+@as_folder_owner
+def list_command(
+    school: str | None, agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None
+) -> None:
+    """List the grants and revocations of staff keys, from the node's database or the verified public log.
+
+    Showing school and role needs the passphrase. Staff see them only for current rights at their own school.
+    """
+    agency = None
+    if agency_dir:
+        from node.admin.grants import newest_authority, open_agency
+
+        agency = open_agency(agency_dir, url)
+        target = agency.target
+        with output.progress() as progress:
+            authority = newest_authority(agency, progress, output.remark)
+    else:
+        target = open_workspace(home).target()
+        target = replace(target, url=url or target.url)
+        with output.progress() as progress:
+            authority = state_at_node(target, home, progress, output.remark).authority
+    role_of: RoleOf = _no_role
+    narrow: list[Widening] = []
+    try:
+        if agency and authority.grants:
+            _, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+            role_of = partial(_role_in, scopes)
+            narrow = _too_narrow(agency, _grants_at(None, authority, scopes))
+        elif authority.grants:
+            role_of = _roles_at_school(home, passphrase_file)
+    except LedgerError as error:
+        if school:
+            raise
+        output.remark(say("school and role are not shown: {problem}", translated(str(error))))
+    if agency_dir:
+        from node.admin.renewal import ending_warnings
+
+        output.remark(*ending_warnings(authority, now().date()))
+    rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
+    rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
+    if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
+        raise _no_grant_error(school)
+    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
+    table_rows = [["" if cell is None else cell for cell in row] for row in rows]
+    narrow = [widening for widening in narrow if school in (None, widening.wider.scope.unit)]
+    output.show(
+        {
+            "agency": target.agency,
+            "staff": [dict(zip(columns, row, strict=True)) for row in rows],
+            "too_narrow": list(map(_widening_value, narrow)),
+        },
+        Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
+        if rows
+        else say(
+            "{agency} has not granted rights to any staff yet. To add staff, run pledger invite",
+            target.agency,
+        ),
+        *_narrow_parts(narrow),
+    )
+    if agency:
+        _advise_widening(narrow, agency.path, url, passphrase_file, school)
+
+
+RoleOf = Callable[[Grant], tuple[str | None, str | None]]
+"""Returns the school and the role of a grant, as far as the user can know them."""
+
+
+def _no_role(_: Grant) -> tuple[None, None]:
+    return None, None
+
+
+def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[str | None, str | None]:
+    scope = scopes.get(grant.scope)
+    return (scope.unit, scope.role) if scope else (None, None)
+
+
+def _unlock_with_scopes(
+    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
+) -> tuple[SigningKey, Mapping[bytes, Scope]]:
+    """Return the registrar's key, and the scopes of all grants by hash. Warn if some are unreadable."""
+    from cli.commands.agency.agency_prompts import node_passphrase
+    from node.admin.renewal import read_scopes
+
+    passphrase = node_passphrase(agency.path, passphrase_file)
+    registrar = agency.unlock(passphrase)
+    scopes, failure = read_scopes(agency, registrar, passphrase)
+    granted = {placed.grant.scope for grants in authority.grants.values() for placed in grants}
+    if failure is not None and not granted <= scopes.keys():
+        output.remark(say("the grants of other registrars cannot be read here: {problem}", failure))
+    return registrar, scopes
+
+
+def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
+    """Return a function that looks up a grant's school and role among the user's colleagues.
+
+    The node identifies a grant only by key and last day, so grants that share both show all their roles.
+    """
+    with open_session(home, passphrase_file, exchanges=False) as session:
+        rights = session.colleagues()
+
+    def role_of(grant: Grant) -> tuple[str | None, str | None]:
+        fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
+        units = ", ".join(sorted({right.unit for right in fitting}))
+        roles = ", ".join(sorted({right.role for right in fitting}))
+        return units or None, roles or None
+
+    return role_of
+
+
+def _grant_rows(authority: Authority, key: bytes, role_of: RoleOf) -> list[list[object]]:
+    revoked = authority.revoked.get(key)
+    return [
+        [
+            key.hex(),
+            *role_of(granted.grant),
+            day_of(granted.grant.valid_from).isoformat(),
+            day_of(granted.grant.valid_until).isoformat(),
+            f"{granted.place.era}:{granted.place.index}",
+            None if revoked is None else f"{revoked.era}:{revoked.index}",
+        ]
+        for granted in authority.grants[key]
+    ]
+
+
+def _revoked_row(authority: Authority, key: bytes) -> list[object]:
+    """Return the table row for a staff key that was revoked but never granted."""
+    place = authority.revoked[key]
+    return [key.hex(), None, None, None, None, None, f"{place.era}:{place.index}"]
+
+
+RECORDED_FROM = 0.75
+"""Fraction of the earlier period's records at which a school counts as done. It is below 1 because the
+numbers are rounded."""
+COLUMNS = ("school", "state", "records", "records_before")
+
+
+@command("recorded", "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv")
+@click.option(
+    "--since", type=ISO_DATE, required=True, help="First day of the period to count. The period ends today."
+)
+@click.option(
+    "--like",
+    type=ISO_DATE,
+    required=True,
+    help="First day of an earlier period of the same length, for comparison.",
+)
+@click.option("-o", "target", type=OUTPUT_FILE, required=True, help="CSV file to write.")
+@agency_options
+@passphrase_option
+def recorded_command(
+    since: datetime.date,
+    like: datetime.date,
+    target: Path,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Estimate which schools have recorded their marks, from the number of records that their staff have
+    signed."""
+    from node.admin.grants import count_records, open_agency
+
+    today = now().date()
+    if not like < since <= today:
+        raise Usage(
+            "--like {earlier} must be before --since {first}, which must not be after today",
+            earlier=like,
+            first=since,
+        )
+    agency = open_agency(agency_dir, url)
+    registrar = _unlock_registrar(agency, passphrase_file)
+    with output.progress() as progress:
+        counts = count_records(agency, registrar, (since, like), (today - since).days + 1, progress)
+    rows = [
+        [unit, _state(count[since], count[like]), count[since], count[like]] for unit, count in counts.items()
+    ]
+    text = io.StringIO()
+    csv.writer(text).writerows([COLUMNS, *rows])
+    create_file(target, text.getvalue().encode())
+    output.show(
+        {"file": str(target), "schools": [dict(zip(COLUMNS, row, strict=True)) for row in rows]},
+        Table(
+            columns=headings(COLUMNS),
+            rows=[[unit, translated(str(state)), *counts] for unit, state, *counts in rows],
+        ),
+        say("This is an estimate: the public log rounds the number of records in each entry up."),
+    )
+
+
+def _state(count: int, before: int) -> Sentence:
+    """Rate a school's progress as "recorded", "in part" or "nothing yet".
+
+    Compares the ``count`` of records in a period with the count ``before``, from an earlier period.
+    """
+    if not count:
+        return Sentence("nothing yet")
+    return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
+
+
+COMMANDS = [grant_command, renew_command, widen_command, revoke_command, list_command, recorded_command]

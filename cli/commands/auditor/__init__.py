@@ -1,0 +1,1 @@
+"""The commands of an auditor, and their verdicts."""

@@ -1,0 +1,147 @@
+"""``pledger watch``: a monitor for outsiders, which keeps a copy of a ledger and reports its changes."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from random import Random
+
+import click
+
+from cli.commands.auditor.trust import own_invitation
+from cli.terminal import output
+from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now, parse_networks
+from ledger.log.layout import Source
+from ledger.sentence import Sentence
+from pledger.client.http_client import HttpClient
+from pledger.client.networks import Network, is_allowed
+from pledger.dossier.monitor import Monitor, Observation, Round
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.i18n import say, translated
+from pledger.protocol.invitation import Invitation, parse_invitation
+from pledger.protocol.messages import Unreachable
+
+LABELS = {
+    "alarm": Sentence("ALARM: {text}"),
+    "doubt": Sentence("warning: {text}"),
+    "news": Sentence("new: {text}"),
+}
+"""The format of a line for each severity of observation, the most serious first."""
+
+
+@command("watch", "pledger watch watched", "pledger watch watched INVITATION")
+@click.argument("folder", type=FOLDER)
+@click.argument("text", type=ADDRESS, metavar="[INVITATION]", required=False)
+@click.option(
+    "--every",
+    "pause_s",
+    type=click.IntRange(1),
+    metavar="SECONDS",
+    help="Keep checking until stopped, with this pause between checks. Default: check once.",
+)
+@click.option(
+    "--silent-days",
+    type=click.IntRange(1),
+    default=14,
+    show_default=True,
+    help="Report any log that has had no new entry for this many days.",
+)
+@network_option
+@home_option
+def watch(
+    folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
+) -> None:
+    """Keep a copy of a ledger, and report forks, rewritten or inactive logs, and every change to the ledger's
+    rules.
+
+    Needs no key. Each check queries several nodes, and verifies what is new. The exit code is 1 after an
+    alarm, and 3 if a node does not answer or a log is inactive. The copy is in FOLDER/copy.
+
+    Without an INVITATION it watches this computer's ledger.
+    """
+    if pause_s is not None and output.is_json_wanted():
+        raise Usage("--json cannot be combined with --every")
+    if folder.parts[:1] in (("http:",), ("https:",)):
+        raise Usage("name the folder for the copy first: pledger watch FOLDER INVITATION")
+    if text is None:
+        invitation = own_invitation(home, Sentence("give an invitation after the folder"))
+    else:
+        invitation = parse_invitation(text)
+    run = partial(_run_round, folder, invitation, parse_networks(networks), 24 * silent_days)
+    found = run()
+    value = {
+        "entries": found.entries,
+        "nodes": sorted(found.answered),
+        "observations": [
+            {"weight": seen.weight, "code": seen.code, "text": translated(seen.text)}
+            for seen in found.observations
+        ],
+    }
+    output.show(value, *_lines(found, found.observations))
+    while pause_s is not None:
+        time.sleep(pause_s)
+        reported, found = {seen for seen in found.observations if seen.weight != "news"}, run()
+        if unreported := [seen for seen in found.observations if seen not in reported]:
+            output.show({}, *_lines(found, unreported))
+    weights = {seen.weight for seen in found.observations}
+    output.finish(
+        output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
+    )
+
+
+def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int) -> Round:
+    connect = partial(_connect, invitation, networks)
+    with output.progress() as step:
+        monitor = Monitor(folder, invitation, connect, silent_hours=silent_hours, progress=step)
+        return monitor.run_round(int(now().timestamp()) // 3600, Random())
+
+
+@contextmanager
+def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
+    """Yield a source for a node's files.
+
+    The invitation's address is the user's choice. All other addresses come from agencies, so they may not
+    lead into a private network unless the user allows it.
+    """
+    closed: list[str] = []
+
+    def is_open(address: str) -> bool:
+        """Return whether the monitor may connect to an IP address, and remember it if not."""
+        if url == invitation.url or is_allowed(address, invitation.url, networks):
+            return True
+        closed.append(address)
+        return False
+
+    try:
+        with HttpClient(url, is_allowed=is_open) as client:
+            yield HttpSource(client)
+    except Unreachable:
+        if not closed:
+            raise
+        raise Unreachable(
+            Sentence("{address} is in a private network: allow it with --network", closed[0])
+        ) from None
+
+
+def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:
+    """Return a summary line for one check of the ledger, then a line for each observation, worst first."""
+    heading = say(
+        "{time} UTC: entries in the copy: {entries}; nodes that answered: {nodes}",
+        time=f"{now():%Y-%m-%d %H:%M}",
+        entries=found.entries,
+        nodes=len(found.answered),
+    )
+    lines = [
+        say(label, seen.text)
+        for weight, label in LABELS.items()
+        for seen in observations
+        if seen.weight == weight
+    ]
+    return [heading, *lines]
+
+
+COMMANDS = [watch]

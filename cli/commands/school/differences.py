@@ -1,0 +1,47 @@
+"""Shows the rows of a file that differ from the ledger, and corrects the records for ``--correct``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from cli.commands.school.plans import SigningOptions
+from cli.terminal import output
+from cli.wording.answer import Part, Table
+from cli.wording.results import answer_of
+from pledger.errors import Undone
+from pledger.i18n import headings, say, say_label
+from pledger.workspace.importing.differences import Difference, correct_differences
+from pledger.workspace.sync.session import Session
+
+
+def difference_parts(differences: Sequence[Difference]) -> Iterator[Part]:
+    """Yield a table of the rows that differ from existing records, and a hint about ``--correct``."""
+    if differences:
+        yield _table_of(differences)
+        yield say("To correct all these records, type the command again with --correct.")
+
+
+def _table_of(differences: Sequence[Difference]) -> Table:
+    rows = [
+        [say_label(difference.draft.label), difference.about, difference.text] for difference in differences
+    ]
+    return Table(columns=headings(["from", "pupil", "what"]), rows=rows)
+
+
+def correct_and_report(session: Session, differences: Sequence[Difference], options: SigningOptions) -> None:
+    """Correct all differences after a confirmation, and end the command. No new record is signed."""
+    count, table = len(differences), _table_of(differences)
+    rest = say("--correct signs only corrections. For all other rows, type the command again without it.")
+    if options.dry_run or not differences:
+        shown: Part = (
+            table if differences else say("The file has no rows that would correct an existing record.")
+        )
+        output.show({"differences": count, "recorded": 0}, shown, say("Nothing was signed."), rest)
+        return
+    question = say("Correct {count} record?", count, plural="Correct {count} records?")
+    if not (options.yes or output.ask_yes(question, table)):
+        raise Undone("not confirmed: nothing was signed")
+    answer = answer_of(correct_differences(session, differences, offline=options.offline))
+    parts = (*([table] if options.yes else []), *answer.parts, rest)
+    output.show_answer(replace(answer, parts=parts), differences=count)

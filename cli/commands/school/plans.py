@@ -1,0 +1,180 @@
+"""Formats the result of checking a list before it is signed, as text and JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from cli.terminal import output
+from cli.wording.advice import correction_command, hour_text, reason_text, signer_text, todo_text
+from cli.wording.answer import Part, Table
+from cli.wording.results import KNOWN_SHOWN
+from pledger.errors import ExistingRecord, Undone
+from pledger.i18n import headings, say, say_label
+from pledger.protocol.signed_request import Word
+from pledger.workspace.pupils.enrolment import Enrolment
+from pledger.workspace.recording.checks import FACT_WITHDRAWN
+from pledger.workspace.recording.plan import ERASED, ListPlan, Verdicts
+
+ROWS_SHOWN = 20
+"""Most rows to show on the screen; ``--json`` contains all rows."""
+WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SigningOptions:
+    """The command-line options that control which rows of a file are signed, and how."""
+
+    skip_bad: bool
+    correct: bool
+    again: bool
+    dry_run: bool
+    yes: bool
+    offline: bool
+
+
+def verdicts_value(checked: Verdicts) -> dict[str, Any]:
+    """Return the node's verdicts as JSON: a count for each verdict, and every row that is not new."""
+    counts = checked.counts
+    return {word: counts[word] for word in WORDS} | {
+        "rows": [
+            {
+                "from": draft.label,
+                "row": draft.row,
+                "verdict": verdict.word,
+                "rule": verdict.rule,
+                "text": verdict.text,
+                "existing": verdict.existing.hex() if verdict.existing else None,
+                "recorded_by": verdict.signer.hex() if verdict.signer else None,
+                "since": hour_text(verdict.hour) or None,
+                "command": correction_command(checked.problem(draft, verdict))
+                if verdict.word == "conflict"
+                else None,
+            }
+            for draft, verdict in checked.pairs()
+            if verdict.word != "new"
+        ]
+    }
+
+
+def plan_parts(plan: ListPlan) -> Iterator[Part]:
+    """Yield a summary of the node's verdicts, with a table of the records that the ledger has already."""
+    if plan.verdicts is None:
+        yield say("The node was not asked which records already exist.")
+        if plan.waiting:
+            yield waiting_text(plan)
+        return
+    counts = plan.verdicts.counts
+    restored = min(counts["withdrawn"], sum(doubt.code == FACT_WITHDRAWN for doubt in plan.doubts))
+    yield say(
+        "Checked with the node: {new} new, {recorded} recorded already, {conflict} in conflict, {refused} "
+        "refused.",
+        new=counts["new"] + restored,
+        recorded=counts["recorded"],
+        conflict=counts["conflict"],
+        refused=counts["refused"] - len(plan.skipped) + counts["withdrawn"] - restored,
+    )
+    if plan.skipped:
+        erased = [draft.label for draft, verdict in plan.verdicts.pairs() if verdict.rule == ERASED]
+        yield say(
+            "{count} record is skipped, because the family had it erased: {labels}",
+            count=len(erased),
+            labels=", ".join(map(say_label, erased[:KNOWN_SHOWN])),
+            plural="{count} records are skipped, because the families had them erased: {labels}",
+        )
+    if restored:
+        yield say(
+            "{count} of these records was withdrawn earlier, and will be recorded again.",
+            restored,
+            plural="{count} of these records were withdrawn earlier, and will be recorded again.",
+        )
+    yield from known_parts(plan)
+
+
+def waiting_text(plan: ListPlan) -> str:
+    """Return the sentence that says how many of the list's records already wait in the outbox."""
+    return say(
+        "{count} record of this list is already waiting to be sent, and will not be signed again.",
+        plan.waiting,
+        plural="{count} records of this list are already waiting to be sent, and will not be signed again.",
+    )
+
+
+def known_parts(plan: ListPlan) -> Iterator[Part]:
+    """Yield a table of the first records that the ledger has already, with their signers."""
+    if plan.verdicts is None or not plan.known:
+        return
+    known = [pair for pair in plan.verdicts.pairs() if pair[1].word == "recorded"]
+    rows = [
+        [say_label(draft.label), draft.kind, *_existing_cells(plan.verdicts.problem(draft, verdict).existing)]
+        for draft, verdict in known[:KNOWN_SHOWN]
+    ]
+    yield say("{count} already recorded and left unchanged:", len(known))
+    yield Table(columns=headings(["from", "kind", "author", "since", "recorded as"]), rows=rows)
+    if len(known) > KNOWN_SHOWN:
+        yield say("… and {count} more", len(known) - KNOWN_SHOWN)
+
+
+def _existing_cells(existing: ExistingRecord | None) -> list[str]:
+    """Return table cells for the signer, hour and hash of an existing record; empty cells for None."""
+    if existing is None:
+        return ["", "", ""]
+    return [signer_text(existing), hour_text(existing.hour), existing.hash.hex()[:16]]
+
+
+def refusal_parts(plan: ListPlan) -> Iterator[Part]:
+    """Yield a table of the first records that the node would refuse, each with a command or advice."""
+    problems = set(plan.problems)
+    wrong = [pair for pair in plan.verdicts.findings() if pair[1] in problems] if plan.verdicts else []
+    rows = [
+        [say_label(draft.label), reason_text(problem), todo_text(problem)]
+        for draft, problem in wrong[:ROWS_SHOWN]
+    ]
+    if rows:
+        yield Table(columns=headings(["from", "what", "command"]), rows=rows)
+    if len(wrong) > ROWS_SHOWN:
+        yield say("… and {count} more", len(wrong) - ROWS_SHOWN)
+
+
+def confirm_plan(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
+    """Show the records and ask whether to sign them; raise `Undone` on no. Return whether the user was asked.
+
+    Without a terminal, ``--yes`` is required if there is something to sign. A script that imports the same
+    list again has nothing to sign, and so needs no ``--yes``.
+    """
+    if yes or not plan.drafts:
+        return False
+    question = say("Sign {count} record?", len(plan.drafts), plural="Sign {count} records?")
+    if not output.ask_yes(question, *parts, *refusal_parts(plan)):
+        raise Undone("not confirmed: nothing was signed")
+    return True
+
+
+def enrolment_parts(enrolment: Enrolment) -> list[Part]:
+    """Return lines that count the pupils to enrol by class, and a table of the children who need
+    attention."""
+    classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items())
+    plan = say(
+        "{count} pupil to enrol, by class: {classes}",
+        count=len(enrolment.chosen),
+        classes=classes,
+        plural="{count} pupils to enrol, by class: {classes}",
+    )
+    parts = [
+        plan,
+        *(
+            [say("Pupils already in the class register, left unchanged: {count}", enrolment.here)]
+            if enrolment.here
+            else []
+        ),
+    ]
+    rows = [
+        [child.row.cell, child.row.cells.get("name", ""), child.row.cells["class"], child.text]
+        for child in enrolment.children
+        if child.text
+    ]
+    return [
+        *parts,
+        *([Table(columns=["", *headings(["name", "class", "what"])], rows=rows)] if rows else []),
+    ]

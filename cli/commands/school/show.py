@@ -1,0 +1,451 @@
+"""Shows and proves signed records.
+
+``pledger show`` shows a record with its receipt, ``pledger log`` shows an agency's log as a table, and
+``pledger prove`` writes a proof of a record for an outsider.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import ADDRESS, HEX32, OUTPUT_FILE, command, home_option
+from cli.terminal.prompts import update_receipts, with_session
+from cli.wording.answer import Table
+from ledger.days import hour_text
+from ledger.errors import Malformed
+from ledger.governance.authorization import Authority
+from ledger.governance.events import parse_governance
+from ledger.governance.roster import Roster
+from ledger.log.layout import Source
+from ledger.log.leaf import parse_leaf
+from ledger.origin import Place
+from ledger.proofs.record_proof import make_record_proof
+from ledger.records.credential import award_text, proof_document
+from ledger.records.record import Record
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.note import parse_note
+from ledger.tlog.proof import TlogProof, parse_proof
+from ledger.verify.rosters import read_checked_rosters
+from pledger.dossier.addresses import open_source
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Undone, Usage
+from pledger.i18n import current, headings, say, say_word, translated
+from pledger.protocol.messages import ProblemAnswer, Unreachable
+from pledger.protocol.procedures import checkpoint_in
+from pledger.protocol.signed_request import ask_staff
+from pledger.workspace.reports.export import hand_out
+from pledger.workspace.store.download_notes import RecordFile
+from pledger.workspace.store.folder import Target, WorkspaceFolder, open_workspace
+from pledger.workspace.store.history import LaterChange
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.sync.public_log import ask_agency, read_log
+from pledger.workspace.sync.session import Session
+
+LAST_DEFAULT, LAST_MAX = 30, 100_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Receipt:
+    """A checked receipt, with the place of the entry in the log."""
+
+    proof: TlogProof
+    hour: int
+    """Hour in which the node received the entry, in hours since 1970."""
+    origin: str
+    size: int
+    """Size of the checkpoint in the receipt."""
+    cosigned: tuple[str, ...]
+    """The agencies that have cosigned the checkpoint; empty if it is not certified."""
+
+    @property
+    def value(self) -> dict[str, Any]:
+        place = {"origin": self.origin, "index": self.proof.index, "received": hour_text(self.hour)}
+        certified = {"certified": bool(self.cosigned), "cosigned": list(self.cosigned)}
+        return place | {"checkpoint_size": self.size} | certified
+
+    @property
+    def line(self) -> str:
+        names = ", ".join(self.cosigned)
+        return say(
+            "receipt   valid: index {index} in log {origin}, received {hour}, included in a signed "
+            "checkpoint of {count} entries; {certified}",
+            index=self.proof.index,
+            origin=self.origin,
+            hour=hour_text(self.hour),
+            count=self.size,
+            certified=say("certified by a quorum, cosigned by {agencies}", names)
+            if names
+            else say("not certified yet"),
+        )
+
+
+@command("show", "pledger show RECORD", "pledger show RECORD --json")
+@click.argument("name", metavar="RECORD|ENTRY")
+@with_session
+def show_command(session: Session, name: str) -> None:
+    """Show a record or entry signed here, and check its receipt.
+
+    For RECORD or ENTRY, give at least the first six hex digits of the id that other commands print.
+    """
+    update_receipts(session)
+    stored, record = _find(session, name.lower())
+    receipt = None if stored.receipt is None else _checked_receipt(stored, session.workspace)
+    shown = [record] if record else stored.records
+    later_changes = list(map(session.history().later_change, shown))
+    records = [
+        _record_value(session, stored, shown_record, later)
+        for shown_record, later in zip(shown, later_changes, strict=True)
+    ]
+    value = {"entry_id": stored.entry_id.hex(), "state": stored.state, "reason": stored.reason or None}
+    pairs = zip(records, later_changes, strict=True)
+    lines = [line for record_value, later in pairs for line in _record_lines(session, record_value, later)]
+    output.show(
+        {
+            **value,
+            "receipt": receipt.value if receipt else None,
+            "earlier_receipts": _earlier_receipts(stored),
+            "records": records,
+        },
+        _entry_line(stored),
+        receipt.line if receipt else say("receipt   none yet; to send the entry, type: pledger outbox send"),
+        *_earlier_lines(stored),
+        *lines,
+    )
+
+
+@command("prove", "pledger prove RECORD -o award.json")
+@click.argument("name", metavar="RECORD")
+@click.option(
+    "-o",
+    "--output",
+    "path",
+    type=OUTPUT_FILE,
+    required=True,
+    help="File to write; it is never overwritten.",
+)
+@click.option(
+    "--for-family",
+    is_flag=True,
+    help="Include the pupil's pseudonym, to prove to the family what the log contains.",
+)
+@with_session
+def prove_command(session: Session, name: str, path: Path, *, for_family: bool) -> None:
+    """Save a proof of one record for a third party. It contains the record's shareable fields, a Merkle proof
+    and the receipt.
+
+    The proof contains no name and no pseudonym. The recipient checks it with pledger verify. If this kind of
+    record may be shown to anybody, the node also signs the proof, so that digital wallets can use it.
+    """
+    update_receipts(session)
+    stored, record = _find(session, name.lower())
+    if record is None:
+        raise Usage(
+            "{name} is an entry, not a record; specify one of its records (pledger show {name} lists them)",
+            name,
+        )
+    later = session.history().later_change(record)
+    if later and (later.what == "moved" or not record.fields):
+        raise Usage(
+            "no proof can be made for record {record}, because of a later change: {what}",
+            record=record.hash.hex(),
+            what=_change_text(session, later),
+        )
+    if stored.receipt is None or stored.submission.private is None:
+        raise Undone(
+            "record {name} has no receipt yet (status: {state}). To send it, type: pledger outbox send",
+            name=name,
+            state=say_word("state", stored.state),
+        )
+    receipt = _checked_receipt(stored, session.workspace)
+    data = make_record_proof(receipt.proof, record, stored.hashes(), for_family=for_family)
+    signed = None if for_family or later else _ask_to_prove(session, record)
+    text = signed or award_text(proof_document(data))
+    hand_out(session, RecordFile(data=text.encode(), hashes=[record.hash]), path)
+    if later:
+        output.remark(
+            say(
+                "warning: this record has changed since it was signed ({what}), and the recipient cannot "
+                "see that from {path}",
+                what=_change_text(session, later),
+                path=path,
+            )
+        )
+    ledger_id, url = session.workspace.settings.ledger_id, session.workspace.settings.url
+    output.show(
+        {
+            "file": str(path),
+            "record": record.hash.hex(),
+            "became": _change_value(session, later),
+            "signed": signed is not None,
+            "ledger_id": ledger_id,
+            **receipt.value,
+        },
+        say("{path}: {kind}, record {record}", path=path, kind=record.kind, record=record.hash.hex()),
+        say(
+            "To check it, type: pledger verify {path} --keys {url} --ledger {ledger}",
+            path=path,
+            url=url,
+            ledger=ledger_id,
+        ),
+    )
+
+
+def _ask_to_prove(session: Session, record: Record) -> str | None:
+    """Ask the node whether a record may be shown to others; return the proof if the node has signed it.
+
+    Raises `Undone` if the node refuses. If the node gives no decision, warns and returns None.
+    """
+    terms = {"record": record.hash, "lang": current()}
+    try:
+        return str(session.ask(lambda asker: ask_staff("prove", terms, asker))["file"]) or None
+    except (ProblemAnswer, Unreachable) as error:
+        if isinstance(error, ProblemAnswer) and error.problem.code == "node.unreadable":
+            raise Undone(
+                "record {record} may not be shown to others now. Either the family has objected, a "
+                "colleague has changed the record, the key that signed it was stolen, or you have no "
+                "permission to read it",
+                record.hash.hex(),
+            ) from None
+        output.remark(say("warning: the node did not confirm that this record may still be shown to others"))
+        return None
+
+
+@command("log", "pledger log", "pledger log --agency district --last 100")
+@click.argument("place", type=ADDRESS, metavar="[DOSSIER|FOLDER]", required=False)
+@click.option("--agency", metavar="ID", help="Show another agency's log, from the copy that the node keeps.")
+@click.option(
+    "--last",
+    type=click.IntRange(1, LAST_MAX),
+    default=LAST_DEFAULT,
+    show_default=True,
+    help="How many entries to show.",
+)
+@click.option("--node", "url", metavar="URL", help="The URL of a node. Default: the workspace's node.")
+@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Required if you have no workspace.")
+@home_option
+def log_command(
+    place: str | None, agency: str | None, last: int, url: str | None, ledger_id: bytes | None, home: Path
+) -> None:
+    """Show an agency's log as a table, from a node or a dossier. The log is checked while it is read."""
+    if place is not None and url is not None:
+        raise Usage("give a dossier or --node, not both")
+    with _connect(place or url, ledger_id, home) as (source, ledger), output.progress() as progress:
+        rosters = read_checked_rosters(source, ledger)
+        agency = agency or _default_agency(source, rosters)
+        log = read_log(source, ledger, rosters, agency, progress)
+        broken = log.broken()
+        rows = [_leaf_row(log.authority, *leaf, broken.get(leaf[0])) for leaf in log.leaves(last)]
+    state = log.state
+    columns = ["era", "index", "received", "key_role", "author", "what", "problem"]
+    value = {"origin": str(state.origin), "size": state.size, "root": state.tree.root().hex()}
+    title = say(
+        "{origin}: {count} entry, showing the last {shown}",
+        origin=state.origin,
+        count=state.size,
+        shown=len(rows),
+        plural="{origin}: {count} entries, showing the last {shown}",
+    )
+    lines = [[_log_cell(row, name) for name in columns] for row in rows]
+    output.show({**value, "entries": rows}, Table(columns=headings(columns), rows=lines, title=title))
+
+
+def _log_cell(row: dict[str, Any], name: str) -> object:
+    value = "" if row[name] is None else row[name]
+    match name:
+        case "author":
+            return value[:16]
+        case "key_role":
+            return say_word("key_role", value)
+        case "problem":
+            return translated(value)
+        case "what" if row.get("private"):
+            return say("up to {count} private records", row["private"])
+    return value
+
+
+@contextlib.contextmanager
+def _connect(place: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tuple[Source, bytes]]:
+    """Yield the files of a node or a dossier, and the ledger id. Both default to the workspace's values."""
+    if place is None or ledger_id is None:
+        target: Target = open_workspace(home).target()
+        place, ledger_id = place or target.url, ledger_id or target.ledger_id
+    with open_source(place) as source:
+        yield source, ledger_id
+
+
+def _default_agency(source: Source, rosters: Sequence[Roster]) -> str:
+    """Return the agency of a node, or the only agency of a dossier; raise `Usage` if there are several."""
+    if isinstance(source, HttpSource):
+        return ask_agency(source.client)
+    first, *others = rosters[-1].agencies
+    if others:
+        raise Usage("choose one of these agencies with --agency: {agencies}", ", ".join([first, *others]))
+    return first
+
+
+def _checked_receipt(stored: OutboxEntry, workspace: WorkspaceFolder) -> _Receipt:
+    """Verify an entry's receipt with the log's key; return the entry's place, hour and cosigners."""
+    assert stored.receipt is not None
+    proof, leaf, checkpoint = workspace.check_receipt(stored.receipt, stored.entry_id)
+    return _Receipt(
+        proof=proof,
+        hour=leaf.received_hour,
+        origin=checkpoint.origin,
+        size=checkpoint.size,
+        cosigned=stored.cosigned,
+    )
+
+
+def _earlier_receipts(stored: OutboxEntry) -> list[dict[str, Any]]:
+    """Return the earlier receipts of an entry as JSON values, with the full text of each receipt.
+
+    Two receipts of the same era that belong to conflicting histories are evidence of a fork.
+    """
+    proofs = [(receipt, parse_proof(receipt)) for receipt in stored.earlier]
+    notes = [parse_checkpoint(parse_note(proof.checkpoint).text) for _, proof in proofs]
+    return [
+        {
+            "origin": note.origin,
+            "index": proof.index,
+            "checkpoint_size": note.size,
+            "receipt": receipt.decode(),
+        }
+        for (receipt, proof), note in zip(proofs, notes, strict=True)
+    ]
+
+
+def _earlier_lines(stored: OutboxEntry) -> list[str]:
+    origin = checkpoint_in(stored.receipt).origin if stored.receipt else ""
+    entry = stored.entry_id.hex()[:16]
+    return [
+        _earlier_line(earlier, entry, is_other_era=earlier["origin"] != origin)
+        for earlier in _earlier_receipts(stored)
+    ]
+
+
+def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) -> str:
+    """Return the line about a replaced receipt: from before a repair of the log, or evidence of a fork."""
+    index, size = earlier["index"], earlier["checkpoint_size"]
+    if is_other_era:
+        return say(
+            "before    index {index} of {origin}; a repair moved the entry to a new era of the log. For the "
+            "old receipt, type: pledger show {entry} --json",
+            index=index,
+            origin=earlier["origin"],
+            entry=entry,
+        )
+    return say(
+        "evidence  an earlier receipt belongs to a conflicting history of the log: index {index}, "
+        "checkpoint of {count} entries. For that receipt, type: pledger show {entry} --json",
+        index=index,
+        count=size,
+        entry=entry,
+    )
+
+
+def _find(session: Session, prefix: str) -> tuple[OutboxEntry, Record | None]:
+    """Return the entry or record whose hash starts with ``prefix``, even if its content is erased."""
+    misfiled = [(stored, record) for stored, record in session.history().named(prefix) if not record.fields]
+    return misfiled[0] if len(misfiled) == 1 else session.outbox.find(prefix)
+
+
+def _right_pupil(session: Session, later: LaterChange) -> str | None:
+    pupil = session.register.with_pupil(later.record.pseudonym) if later.what == "moved" else None
+    return pupil.local_id if pupil else None
+
+
+def _change_value(session: Session, later: LaterChange | None) -> dict[str, Any] | None:
+    if later is None:
+        return None
+    name, state = later.record.hash.hex(), "accepted" if later.is_sent else "waiting"
+    return {"what": later.what, "record": name, "pupil": _right_pupil(session, later), "state": state}
+
+
+def _change_text(session: Session, later: LaterChange) -> str:
+    name, reason = later.record.hash.hex(), later.record.fields.get("reason_code", "")
+    pupil = _right_pupil(session, later) or say("not in the class register")
+    texts = {
+        "corrected": say("corrected by record {record}", name),
+        "withdrawn": say("withdrawn ({reason}) by record {record}", reason=reason, record=name),
+        "moved": say("moved to the correct pupil, {pupil}, as record {record}", pupil=pupil, record=name),
+    }
+    return texts[later.what] if later.is_sent else say("{change} (not sent yet)", texts[later.what])
+
+
+def _record_value(
+    session: Session, stored: OutboxEntry, record: Record, later: LaterChange | None
+) -> dict[str, Any]:
+    pupil = session.register.with_pupil(record.pseudonym)
+    return {
+        "record": record.hash.hex(),
+        "kind": record.kind,
+        "period": record.period,
+        "fields": record.fields,
+        "pupil": pupil.local_id if pupil else None,
+        "from": stored.label_of(record.hash),
+        "supersedes": record.supersedes.hex() if record.supersedes else None,
+        "became": _change_value(session, later),
+    }
+
+
+def _entry_line(stored: OutboxEntry) -> str:
+    state, reason = say_word("state", stored.word), translated(stored.reason)
+    return say(
+        "entry     {entry}, {state} {reason}", entry=stored.entry_id.hex(), state=state, reason=reason
+    ).rstrip()
+
+
+def _record_lines(session: Session, value: dict[str, Any], later: LaterChange | None) -> list[str]:
+    fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
+    pupil = value["pupil"] or say("not in the class register")
+    of = [say("  amends  record {record}", value["supersedes"])] if value["supersedes"] else []
+    return [
+        say("record    {record}", value["record"]),
+        say(
+            "  kind    {kind}, {period}, pupil {pupil}",
+            kind=value["kind"],
+            period=value["period"],
+            pupil=pupil,
+        ),
+        say("  fields  {fields}", fields)
+        if fields
+        else say("  fields  erased on this computer too, because the record was entered for the wrong pupil"),
+        *of,
+        *([say("  later   {what}", _change_text(session, later))] if later else []),
+    ]
+
+
+def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | None) -> dict[str, Any]:
+    """Return a logged entry as a table row: time, author, and the public part of the content."""
+    row = {"era": place.era, "index": place.index, "problem": problem}
+    try:
+        leaf = parse_leaf(raw)
+    except Malformed:
+        return dict.fromkeys(("received", "key_role", "author", "what")) | row
+    header = leaf.header
+    return row | {
+        "received": hour_text(leaf.received_hour),
+        "key_role": _use_of_key(authority, header.author),
+        "author": header.author.hex(),
+        "what": ", ".join(parse_governance(body).kind for body in leaf.entry.bodies)
+        if header.is_public
+        else f"{header.records_count} private",
+        "private": 0 if header.is_public else header.records_count,
+    }
+
+
+def _use_of_key(authority: Authority, key: bytes) -> str | None:
+    """Return the purpose that a key has or had at an agency, such as staff, root or registrar."""
+    roots = {roster.agencies.get(authority.origin.agency) for roster in authority.rosters.values()}
+    use = "staff" if key in authority.grants else "root" if key in roots else None
+    return authority.uses.get(key) or use
+
+
+COMMANDS = [show_command, log_command, prove_command]

@@ -1,0 +1,1 @@
+"""The first commands, which serve both a school and an agency."""

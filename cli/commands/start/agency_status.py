@@ -1,0 +1,109 @@
+"""Builds the operator's part of ``pledger status``.
+
+The command loads this module only where it finds an agency's folder, so that staff load no server code.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from cli.commands.agency.agency_prompts import known_node_passphrase
+from cli.commands.agency.doctor_text import finding_lines, finding_value
+from cli.commands.agency.roster_text import ballot_lines, voters_text
+from cli.commands.start.status_section import NodeStatus, Section, joined_sections, node_section, parse_status
+from cli.terminal import output
+from cli.terminal.options import dir_words, now
+from ledger.errors import LedgerError
+from node.admin.admission import fetch_next_version
+from node.admin.doctor import Examination, examine_directory
+from node.directory.config import Config, load_config
+from node.directory.stored_passphrase import read_stored_passphrase
+from pledger.base import system
+from pledger.i18n import say, translated
+from pledger.workspace.store.folder import kept_request
+
+
+def agency_status(
+    directory: Path, passphrase_file: Path | None, *, has_workspace: bool
+) -> tuple[Section, NodeStatus | None]:
+    """Return the agency's section of the status output, and its node's status if the node answers.
+
+    If the user also has a workspace, a passphrase in the option or the environment is for the staff key, so
+    only the node's stored passphrase is used.
+    """
+    here = dir_words(directory)  # before the change of user, which also changes the usual folder
+    with system.as_owner(directory):
+        if has_workspace:
+            passphrase = read_stored_passphrase(directory)
+        else:
+            passphrase = known_node_passphrase(directory, passphrase_file)
+        examined = examine_directory(directory, passphrase, int(now().timestamp()))
+        doctor = _doctor_section(examined, directory, has_passphrase=passphrase is not None)
+        if not examined.url:
+            unread = Section(lines=[say("Node and votes are not shown, because node.toml cannot be read.")])
+            return joined_sections(unread, doctor), None
+        config = load_config(directory)
+        votes = _votes_section(config, here)
+    if examined.status is None or examined.status.get("agency") != config.agency:
+        silent = Section(
+            value={"url": examined.url, "is_recording": False},
+            lines=[say("The node does not answer at {url}.", examined.url)],
+        )
+        return joined_sections(silent, votes, doctor), None
+    status = parse_status(examined.status)
+    return joined_sections(node_section(examined.url, status), votes, doctor), status
+
+
+def _votes_section(config: Config, here: str) -> Section:
+    """Describe the open votes: on the agency's own request to join, or on the next roster."""
+    try:
+        if request := kept_request(config.directory):
+            line = say(
+                "The agency has asked to join, with the check code {code}. When the others have voted: "
+                "{command}",
+                code=request.check_code,
+                command=f"pledger join{here}",
+            )
+            return Section(value={"check_code": request.check_code}, lines=[line])
+        votes = fetch_next_version(config)
+    except (LedgerError, OSError) as error:
+        lines = [say("Votes are not shown: {problem}", output.text_of(error))]
+        return Section(value={"votes": None}, lines=lines)
+    lines = [] if votes.own is None else ballot_lines(votes.own)
+    if votes.other_voters:
+        lines.append(
+            say(
+                "A new roster that you have not voted for has votes from: {voters}. Ask them for the check "
+                "codes or the draft.",
+                voters_text(votes.newest, votes.other_voters),
+            )
+        )
+    own = votes.own and {"votes": len(votes.own.votes), "votes_needed": votes.own.needed}
+    return Section(
+        value={"votes": {"own_draft": own, "other_voters": list(votes.other_voters)}},
+        lines=[
+            *(lines or [say("No roster vote is known to be in progress.")]),
+            say(
+                "Requests to join are not shown, because a request can only be looked up by the applicant's "
+                "check code."
+            ),
+        ],
+    )
+
+
+def _doctor_section(examined: Examination, directory: Path, *, has_passphrase: bool) -> Section:
+    findings = [finding_value(finding, directory, examined) for finding in examined.findings]
+    warnings = [translated(text) for text in (*examined.reminders, *examined.warnings)]
+    lines = finding_lines(findings) or [say("pledger node doctor finds no problems.")]
+    if not has_passphrase:
+        lines.append(
+            say(
+                "Not checked: whether the node's keys and records can be decrypted. That check needs the "
+                "node's passphrase."
+            )
+        )
+    return Section(
+        value={"findings": findings, "warnings": warnings, "are_keys_checked": has_passphrase},
+        lines=[*lines, *(say("warning: {warning}", warning) for warning in warnings)],
+        needs_attention=bool(findings),
+    )

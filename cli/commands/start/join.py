@@ -1,0 +1,206 @@
+"""``pledger join``: asks to join a ledger, as staff of a school, as an agency, or to hold the recovery
+key."""
+
+from __future__ import annotations
+
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import (
+    ADDRESS,
+    command,
+    home_option,
+    is_typed,
+    new_agency_options,
+    now,
+    passphrase_option,
+    root_key_option,
+    unit_of,
+    unit_options,
+    yes_option,
+)
+from cli.terminal.prompts import take_passphrase, warn_of_cloud
+from ledger.errors import Conflict
+from pledger.base.files import is_present
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.invitation import parse_invitation
+from pledger.workspace.store.folder import (
+    KEY_FILE,
+    REQUEST_FILE,
+    WorkspaceFolder,
+    connect_workspace,
+    open_workspace,
+)
+from pledger.workspace.sync.joining import (
+    CheckedNode,
+    ask_for_rights,
+    checked_node,
+    fetch_key_status,
+    invitation_for,
+    invited_unit,
+    make_joined_workspace,
+)
+
+AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recovery_code", "root_key_file")
+"""The options that apply only when joining as an agency."""
+
+
+@command(
+    "join",
+    "pledger join INVITATION --school school-7",
+    "pledger join INVITATION --agency lyceum --keys-to /media/stick",
+    "pledger join INVITATION --recovery --keys-to /media/stick",
+)
+@click.argument("invitation", type=ADDRESS, default="")
+@unit_options
+@home_option
+@passphrase_option
+@new_agency_options
+@click.option(
+    "--wait/--no-wait",
+    default=None,
+    help="When joining as an agency: wait until the other agencies have voted. Default: wait in a terminal.",
+)
+@click.option(
+    "--recovery-code",
+    metavar="CODE",
+    help="When joining as the second agency: the check code that the holder of the recovery key read out to "
+    "you.",
+)
+@root_key_option
+@yes_option
+@click.option(
+    "--recovery",
+    is_flag=True,
+    help="Create the recovery key for a ledger of two agencies. Its holder must belong to neither agency.",
+)
+def join(
+    invitation: str,
+    school: str | None,
+    issuer: str | None,
+    home: Path,
+    passphrase_file: Path | None,
+    wait: bool | None,
+    yes: bool,
+    recovery: bool,
+    **typed: Any,
+) -> None:
+    """Use an invitation to apply to join a ledger, as a member of school staff or as an agency.
+
+    The command creates your keys and prints a check code. Read the code out to whoever is admitting you.
+
+    If the command is interrupted, run it again to continue. Staff can also run it again to fetch the node's
+    new keys. If the node has moved, give its new address instead of the invitation.
+    """
+    is_staff = bool(school or issuer)
+    is_agency = any(typed[name] for name in AGENCY_OPTIONS)
+    if is_staff + is_agency + recovery > 1:
+        raise Usage(
+            "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
+            "the holder of the recovery key (--recovery)"
+        )
+    is_unfinished = is_present(typed["directory"] / REQUEST_FILE)
+    if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
+        _join_as_staff(invitation, school, issuer, home, passphrase_file)
+        return
+    from cli.commands.agency.new_agency import AgencyOptions
+    from cli.commands.start import join_dialog
+
+    admission = join_dialog.JoinOptions(
+        is_waiting=output.is_attended() if wait is None else wait,
+        root_key_file=typed.pop("root_key_file"),
+        recovery_code=typed.pop("recovery_code"),
+        yes=yes,
+    )
+    if recovery:
+        join_dialog.join_as_recovery_holder(
+            parse_invitation(invitation), AgencyOptions(**typed), passphrase_file
+        )
+    else:
+        parsed = parse_invitation(invitation) if invitation else None
+        join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)
+
+
+def _join_as_staff(
+    typed: str, school: str | None, issuer: str | None, home: Path, passphrase_file: Path | None
+) -> None:
+    """Create or reconnect the workspace, and request rights unless its key already has a grant."""
+    is_new = not is_present(home / KEY_FILE)
+    what = say("the new staff key in {home}", home) if is_new else say("the staff key in {home}", home)
+    passphrase = cache(lambda: take_passphrase(passphrase_file, what, is_new=is_new))
+    if is_new:
+        invitation = parse_invitation(typed)
+        if school is None and issuer is None and not invitation.unit:
+            school = output.ask_line(say("Code of your school")) or None
+        named = unit_of(school, issuer) if school or issuer or not invitation.unit else ("", False)
+        unit, is_issuer = invited_unit(invitation, named[0], is_issuer=named[1])
+        warn_of_cloud(home)
+        node = checked_node(invitation)
+        workspace = make_joined_workspace(home, node, passphrase(), unit=unit, is_issuer=is_issuer)
+        is_granted = False
+    else:
+        workspace, node = _reconnect(open_workspace(home), typed, school, issuer)
+        with output.progress() as progress:
+            standing = fetch_key_status(workspace, node, progress, output.remark)
+        if standing == "revoked":
+            raise Conflict(
+                "the key in {home} has been permanently revoked. For the next steps, type: pledger staff "
+                "lost",
+                home,
+            )
+        is_granted = standing == "granted"
+    code = (
+        None
+        if is_granted
+        else ask_for_rights(workspace, lambda: workspace.unlock(passphrase()), now().date())
+    )
+    _show_workspace(workspace, code)
+
+
+def _reconnect(
+    workspace: WorkspaceFolder, typed: str, school: str | None, issuer: str | None
+) -> tuple[WorkspaceFolder, CheckedNode]:
+    """Fetch the node's keys and rosters into a workspace; raise `Conflict` if it is another school's."""
+    settings = workspace.settings
+    if (school or issuer) and unit_of(school, issuer) != (settings.unit, settings.is_issuer):
+        raise Conflict(
+            "{home} already contains a staff key: choose another folder", workspace.home
+        ).with_advice("workspace.other_folder")
+    with workspace.locked():
+        node = checked_node(invitation_for(workspace, typed))
+        return connect_workspace(workspace, node.source, node.target, node.versions), node
+
+
+def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:
+    """Print a workspace's ledger and agency, and the check code if the key waits for rights."""
+    settings = workspace.settings
+    steps = [say("The registrar has given you your rights. You can start work.")]
+    if code is not None:
+        steps = [
+            say("Check code: {code}", code),
+            say("Read this code out to the registrar, who will enter it in pledger admit."),
+        ]
+    output.show(
+        {
+            "check_code": code,
+            "is_admitted": code is None,
+            "key": workspace.public_key().hex(),
+            "home": str(workspace.home),
+            "ledger_id": settings.ledger_id,
+            "agency": settings.agency,
+            "unit": settings.unit,
+            "node": settings.url,
+        },
+        say("agency  {agency}, school or issuer {unit}", agency=settings.agency, unit=settings.unit),
+        say("node    {node}", settings.url),
+        say("home    {home}", workspace.home),
+        *steps,
+    )
+
+
+COMMANDS = [join]

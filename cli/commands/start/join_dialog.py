@@ -1,0 +1,198 @@
+"""Leads the operator of a new agency, or the holder of a recovery key, through ``pledger join``.
+
+The command loads this module only for them, so that staff load no server code.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+
+from cli.commands.agency.agency_prompts import unlock_root_key
+from cli.commands.agency.new_agency import (
+    AgencyOptions,
+    check_same_agency,
+    chosen_passphrases,
+    key_lines,
+    plan_new_agency,
+    sheet_of,
+)
+from cli.commands.agency.roster_text import describe_changes, members_table
+from cli.terminal import output
+from cli.terminal.options import dir_words, now
+from cli.terminal.prompts import check_wanted, take_passphrase
+from ledger.governance.roster import Roster
+from node.admin import joining, setup
+from node.admin.agency import check_new_key_file
+from node.admin.joining import InvitedLedger
+from node.admin.keys import RootKey, make_recovery_key, read_recovery_key
+from node.directory.config import Config, load_config
+from pledger.base.files import is_present
+from pledger.base.keyfile import RECOVERY, read_passphrase
+from pledger.errors import Undone, Usage
+from pledger.i18n import say
+from pledger.protocol.check_code import parse_code
+from pledger.protocol.invitation import Invitation, parse_invitation
+from pledger.protocol.messages import ProblemAnswer, Unreachable
+
+LOOK_S = 1.0
+"""Seconds between polls of the inviting node, while a new agency waits for the votes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JoinOptions:
+    """The options that say how an agency waits for the votes, and accepts the roster."""
+
+    is_waiting: bool
+    root_key_file: Path | None
+    recovery_code: str | None
+    yes: bool
+
+
+def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admission: JoinOptions) -> None:
+    """Create an agency or resume an earlier attempt, ask for admission, then open the log."""
+    directory = options.directory
+    if setup.is_begun(directory):
+        ledger, made = _resume(invitation, options), None
+    elif invitation is None:
+        raise Usage("specify the invitation. Any agency of the ledger can print it with pledger invite")
+    else:
+        ledger = joining.fetch_ledger(invitation)
+        plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
+        made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
+        output.remark(*key_lines(directory, [str(plan.root_key_file)]))
+    config, unfinished = load_config(directory), setup.read_unfinished(directory)
+    assert unfinished is not None
+    key_file = admission.root_key_file or Path(unfinished.root_key_file)
+    unlock = cache(lambda: made or unlock_root_key(key_file, options.root_passphrase_file))
+    if not joining.is_admitted(config, ledger):
+        code = joining.ask_to_join(config, ledger, unlock, now().date())
+        if not admission.is_waiting:
+            _show_request(config, code, ledger.rosters[-1])
+            return
+        output.remark(*_request_lines(code, ledger.rosters[-1]))
+        ledger = _wait_for_votes(config, ledger, unlock)
+    _accept(config, ledger, admission, unlock)
+
+
+def join_as_recovery_holder(
+    invitation: Invitation, options: AgencyOptions, passphrase_file: Path | None
+) -> None:
+    """Create a recovery key if the file does not exist yet, and offer the key to the ledger."""
+    ledger = joining.fetch_ledger(invitation)
+    path = (options.keys_to or Path()) / f"{ledger.rosters[0].ledger}-{RECOVERY}.key"
+    take = partial(
+        take_passphrase,
+        passphrase_file or options.root_passphrase_file,
+        say("the recovery key in {path}", path),
+        is_root=True,
+    )
+    if not is_present(path):
+        check_new_key_file(path)
+        make_recovery_key(path, take(is_new=True), read_passphrase(os.environ), options.directory)
+    code = joining.offer_recovery_key(ledger, read_recovery_key(path, take()), now().date())
+    output.show(
+        {"check_code": code, "key_file": str(path)},
+        say("Keep this key in a safe, in two copies: {path}", path),
+        say("Check code: {code}", code),
+        say(
+            "Read the check code out yourself to both agencies: the existing one, and the one that is "
+            "joining."
+        ),
+    )
+
+
+def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
+    """Resume an agency's unfinished application: fetch and return the ledger that it asked to join. A newly
+    ``typed`` invitation replaces the first one's address."""
+    unfinished = setup.read_unfinished(options.directory)
+    if unfinished is None or not unfinished.invitation:
+        raise Usage("{directory} already contains an agency: choose another --dir", options.directory)
+    check_same_agency(options, load_config(options.directory))
+    first = parse_invitation(unfinished.invitation)
+    if typed is not None and typed.ledger_id != first.ledger_id:
+        raise Usage(
+            "the agency in {directory} has already applied to join another ledger: choose another --dir",
+            options.directory,
+        )
+    return joining.refetch_ledger(first, typed or first)
+
+
+def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], RootKey]) -> InvitedLedger:
+    """Poll until the roster includes the agency, and return the ledger. The other node may restart."""
+    code = None
+    try:
+        output.remark(say("Waiting for the votes…"))
+        while not joining.is_admitted(config, ledger):
+            time.sleep(LOOK_S)
+            with suppress(Unreachable, ProblemAnswer):
+                ledger = joining.fetch_ledger(ledger.invitation, ledger)
+                before, code = code, joining.ask_to_join(config, ledger, unlock, now().date())
+                if before not in (None, code):
+                    output.remark(*_request_lines(code, ledger.rosters[-1]))
+    except KeyboardInterrupt:
+        raise Undone(
+            "interrupted before {agency} was admitted. Its keys and its request are saved: to continue, "
+            "type {command}",
+            agency=config.agency,
+            command=f"pledger join{dir_words(config.directory)}",
+        ) from None
+    return ledger
+
+
+def _accept(
+    config: Config, ledger: InvitedLedger, admission: JoinOptions, unlock: Callable[[], RootKey]
+) -> None:
+    """Show the roster that the agencies voted for, ask for confirmation, and open the agency's log."""
+    newest = ledger.rosters[-1]
+    changes = [line for pair in joining.unseen_versions(config, ledger) for line in describe_changes(*pair)]
+    output.remark_parts(*changes, members_table(newest))
+    if newest.recovery_key is not None:
+        question = say("Check code of the recovery key, as its holder reads it to you")
+        heard = admission.recovery_code or output.ask_line(question)
+        if not heard:
+            raise Usage(
+                "the other agency and the recovery key together can remove your agency. Ask the key's "
+                "holder, not the other agency, for its check code, and add --recovery-code CODE"
+            )
+        joining.check_recovery_code(ledger, parse_code(heard))
+    check_wanted(say("Join the ledger with this roster?"), yes=admission.yes)
+    joining.open_log(config, ledger, unlock(), now())
+    output.show(
+        _agency_value(config) | {"is_admitted": True, "version": newest.version},
+        say("{agency} has joined ledger {ledger}.", agency=config.agency, ledger=config.ledger),
+        say("Next: {command}", f"pledger node run{dir_words(config.directory)}"),
+    )
+
+
+def _show_request(config: Config, code: str, newest: Roster) -> None:
+    output.show(
+        _agency_value(config) | {"is_admitted": False, "check_code": code},
+        *_request_lines(code, newest),
+        say("When the agencies have voted: {command}", f"pledger join{dir_words(config.directory)}"),
+    )
+
+
+def _request_lines(code: str, newest: Roster) -> list[str]:
+    return [
+        say("Check code: {code}", code),
+        say(
+            "Read the check code out to each of these agencies, who will enter it in pledger admit: "
+            "{agencies}",
+            ", ".join(newest.agencies),
+        ),
+    ]
+
+
+def _agency_value(config: Config) -> dict[str, object]:
+    return {
+        "agency": config.agency,
+        "url": config.url,
+        "directory": str(config.directory),
+        "sheet": sheet_of(config.directory),
+    }

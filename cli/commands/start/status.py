@@ -1,0 +1,211 @@
+"""``pledger status``: shows the status of the workspace, the agency and its node on one screen.
+
+The command asks no question, takes no lock and changes nothing. If some information is unavailable, the
+output says so.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from cli.commands.start.status_section import (
+    NodeStatus,
+    Section,
+    agencies_of,
+    agency_parts,
+    joined_sections,
+    node_section,
+    parse_status,
+)
+from cli.terminal import output
+from cli.terminal.options import command, directory_option, home_option, is_typed, now, passphrase_option
+from cli.terminal.steps import next_steps, step_lines, steps_value
+from cli.wording.answer import Part
+from ledger.errors import LedgerError
+from pledger.base.files import is_present
+from pledger.base.keyfile import read_passphrase
+from pledger.client.http_client import HttpClient
+from pledger.i18n import say
+from pledger.protocol.messages import Unreachable
+from pledger.protocol.procedures import fetch_json
+from pledger.workspace.store.encrypted import SealedStore
+from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
+from pledger.workspace.store.outbox import count_stages
+from pledger.workspace.sync.own_rights import OWN_RIGHTS, is_ending, last_day_of, peek_own_rights
+from pledger.workspace.sync.receipts import LOOK_TIMEOUT_S
+
+_Found: TypeAlias = tuple[str, Section, NodeStatus | None]
+"""The status of a workspace or an agency: heading, section, and the node's status if the node answers."""
+
+
+@command("status", "pledger status")
+@home_option
+@directory_option
+@passphrase_option
+def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
+    """Show the status of the node, the agencies and unsent entries, and when your rights expire.
+
+    The command asks no questions and changes nothing. It shows when your rights expire only if your
+    passphrase is given in a file or in the environment.
+
+    Exit code 0: healthy; 3: something needs attention.
+    """
+    has_workspace = is_present(home / KEY_FILE)
+    found = dict[str, _Found]()
+    if has_workspace:
+        passphrase = read_passphrase(os.environ, passphrase_file)
+        found["workspace"] = (say("Staff workspace {path}", home), *_workspace_status(home, passphrase))
+    if is_present(directory) or is_typed("directory"):
+        from cli.commands.start.agency_status import agency_status
+
+        examined = agency_status(directory, passphrase_file, has_workspace=has_workspace)
+        found["agency"] = (say("Agency folder {path}", directory), *examined)
+    if found:
+        _show(found)
+    else:
+        _show_next_steps(home, directory)
+
+
+def _show(found: dict[str, _Found]) -> None:
+    """Print each section under its heading, then the agencies once for each node."""
+    is_healthy = not any(section.needs_attention for _, section, _ in found.values())
+    value: dict[str, Any] = {"healthy": is_healthy, "workspace": None, "agency": None}
+    parts, nodes = list[Part](), dict[tuple[str, str], NodeStatus]()
+    for name, (heading, section, node) in found.items():
+        value[name] = section.value | {"agencies": node and agencies_of(node)}
+        parts += [heading, *(f"  {line}" for line in section.lines), ""]
+        if node is not None:
+            nodes[node.ledger_id, node.agency] = node
+    parts += [part for node in nodes.values() for part in agency_parts(node)]
+    output.show(
+        value,
+        *parts,
+        *([] if nodes else [say("The status of the agencies is unknown, because no node could be reached.")]),
+    )
+    if not is_healthy:
+        output.finish(output.INCOMPLETE)
+
+
+def _show_next_steps(home: Path, directory: Path) -> None:
+    steps = [*next_steps(home), (say("Operator: specify the agency's folder"), "pledger status --dir FOLDER")]
+    output.show(
+        {"healthy": True, "workspace": None, "agency": None, "next": steps_value(steps)},
+        say(
+            "There is no staff workspace in {home}, and no agency in {directory}.",
+            home=home,
+            directory=directory,
+        ),
+        *step_lines(say("What to do next:"), steps),
+    )
+
+
+def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, NodeStatus | None]:
+    try:
+        workspace = open_workspace(home)
+        outbox = _outbox_section(workspace)
+        url = workspace.target().url
+    except LedgerError as error:
+        problem, advice = output.text_of(error), output.judge_error(error)[1]
+        lines = [say("The workspace cannot be used: {problem}", problem), *filter(None, [advice])]
+        return Section(value={"problem": problem}, lines=lines, needs_attention=True), None
+    settings = workspace.settings
+    whose = Section(
+        value={"agency": settings.agency, "unit": settings.unit},
+        lines=[
+            say("School or issuer {unit}, at agency {agency}.", unit=settings.unit, agency=settings.agency)
+        ],
+    )
+    try:
+        node_status = _fetch_own_status(workspace)
+        node = node_section(url, node_status)
+    except LedgerError as error:
+        problem, node_status = output.text_of(error), None
+        node = Section(
+            value={"url": url, "is_recording": False, "node_problem": problem},
+            lines=[say("The node cannot be reached: {problem}", problem)],
+            needs_attention=True,
+        )
+    rights = _rights_section(workspace, passphrase, is_reached=node_status is not None)
+    return joined_sections(whose, node, outbox, rights), node_status
+
+
+def _fetch_own_status(workspace: WorkspaceFolder) -> NodeStatus:
+    """Return the status of the workspace's node; raise `Unreachable` if another node answers there."""
+    settings = workspace.settings
+    with HttpClient(settings.url, LOOK_TIMEOUT_S) as client:
+        status = parse_status(client.run(fetch_json("/v1/status")))
+    if (status.ledger_id, status.agency) != (settings.ledger_id, settings.agency):
+        raise Unreachable("the node at {url} belongs to another agency or ledger", settings.url)
+    return status
+
+
+def _outbox_section(workspace: WorkspaceFolder) -> Section:
+    """Count the waiting, refused and uncertified entries. A ledger with one agency needs no cosignatures."""
+    has_witnesses = len(workspace.rosters()[-1].agencies) > 1
+    stages = count_stages(workspace.database_path)
+    waiting, refused = stages["waiting"], stages["refused"]
+    uncertified = stages["accepted"] if has_witnesses else 0
+    lines = [
+        (waiting, say("Entries waiting to be sent: {entries}. Type: pledger outbox send", waiting)),
+        (refused, say("Entries that the node has refused: {entries}. See why: pledger outbox list", refused)),
+        (
+            uncertified,
+            say(
+                "Accepted entries whose certified receipt is not on this computer yet: {entries}. To fetch "
+                "the receipts, type: pledger outbox send",
+                uncertified,
+            ),
+        ),
+    ]
+    return Section(
+        value={"waiting": waiting, "refused": refused, "uncertified": uncertified},
+        lines=[line for count, line in lines if count] or [say("No entries are waiting to be sent.")],
+        needs_attention=bool(waiting or refused),
+    )
+
+
+def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_reached: bool) -> Section:
+    """Report when the key's rights expire. Ask the node, or use the cached answer if it is unreachable."""
+    if passphrase is None:
+        return _rights_not_shown(
+            say("your passphrase is needed (use --passphrase-file or PLEDGER_PASSPHRASE)")
+        )
+    try:
+        signer = workspace.unlock(passphrase)
+        if is_reached:
+            last_day = last_day_of(peek_own_rights(workspace, signer, output, now))
+        else:
+            last_day = last_day_of(OWN_RIGHTS.read(SealedStore(workspace.database_path, signer)))
+    except LedgerError as error:
+        return _rights_not_shown(output.text_of(error))
+    today = now().date()
+    has_rights = last_day is not None and last_day >= today
+    if not is_reached and not has_rights:
+        return _rights_not_shown(say("the node cannot be reached"))
+    if not has_rights:
+        line = say(
+            "Your key has no rights at present: ask the registrar. For a new key, pledger join shows the "
+            "check code."
+        )
+    elif is_ending(last_day, today):
+        line = say(
+            "Your rights end on {day}. Ask the registrar to renew the rights of your school.", last_day
+        )
+    else:
+        line = say("Your rights end on {day}.", last_day)
+    return Section(
+        value={"rights": {"has_rights": has_rights, "last_day": last_day and last_day.isoformat()}},
+        lines=[line],
+        needs_attention=not has_rights,
+    )
+
+
+def _rights_not_shown(reason: str) -> Section:
+    return Section(
+        value={"rights": None}, lines=[say("Cannot show when your rights expire: {reason}", reason)]
+    )
+
+
+COMMANDS = [status]

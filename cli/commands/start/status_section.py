@@ -1,0 +1,126 @@
+"""Defines a section of the output of ``pledger status``, and formats a node's ``/v1/status`` for it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from cli.wording.answer import Part, Table
+from ledger.codec import typed
+from ledger.origin import parse_origin
+from ledger.sentence import restore_sentence
+from pledger.i18n import say, translated
+
+AGENCIES_SHOWN = 8
+"""Most rows in the table of agencies, so that the status fits on one screen."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Section:
+    """One part of the output of ``pledger status``, both as JSON members and as lines of text."""
+
+    value: dict[str, Any] = field(default_factory=dict)
+    lines: Sequence[str] = ()
+    needs_attention: bool = False
+
+
+def joined_sections(*sections: Section) -> Section:
+    """Return the sections as a single section."""
+    return Section(
+        value={name: member for section in sections for name, member in section.value.items()},
+        lines=[line for section in sections for line in section.lines],
+        needs_attention=any(section.needs_attention for section in sections),
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Fork:
+    is_proven: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Log:
+    origin: str
+    size: int
+    certified_size: int
+    pull_error: str | None
+    fork: _Fork | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Lagging:
+    agencies: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeStatus:
+    """The members of ``/v1/status`` that are shown. A node on standby sends no logs."""
+
+    ledger_id: str
+    agency: str
+    waiting: str | None
+    lagging: _Lagging | None = None
+    logs: tuple[_Log, ...] = ()
+    sentences: Any = None
+
+
+def parse_status(value: Mapping[str, Any]) -> NodeStatus:
+    """Return a node's answer to ``/v1/status``; raise `Malformed` if it has another form."""
+    status = typed(NodeStatus, dict(value), "/v1/status")
+    for log in status.logs:
+        parse_origin(log.origin)
+    return status
+
+
+def node_section(url: str, status: NodeStatus) -> Section:
+    """Return the section that says whether a reachable node is accepting entries, and if not, why."""
+    if status.waiting is None:
+        line = say("The node at {url} is accepting entries.", url)
+    else:
+        reason = translated(restore_sentence(status.waiting, status.sentences))
+        line = say("The node at {url} is not accepting entries: {reason}", url=url, reason=reason)
+    return Section(
+        value={"url": url, "is_recording": status.waiting is None, "node_problem": status.waiting},
+        lines=[line],
+        needs_attention=status.waiting is not None,
+    )
+
+
+def agencies_of(status: NodeStatus) -> list[dict[str, Any]]:
+    """Return the newest era of each agency's log as a JSON value, the logs with a problem first."""
+    by_era = sorted(status.logs, key=lambda log: parse_origin(log.origin).era)
+    newest = {parse_origin(log.origin).agency: log for log in by_era}
+    agencies = [
+        {
+            "agency": agency,
+            "entries": log.size,
+            "certified": log.certified_size,
+            "problem": _problem_of(agency, log, status),
+        }
+        for agency, log in newest.items()
+    ]
+    return sorted(agencies, key=lambda row: not row["problem"])
+
+
+def _problem_of(agency: str, log: _Log, status: NodeStatus) -> str:
+    if log.fork is not None and log.fork.is_proven:
+        return say("this agency's log has forked")
+    if log.pull_error is not None:
+        return say("this agency's log is not being copied: {problem}", log.pull_error)
+    if status.lagging is not None and agency in status.lagging.agencies:
+        return say("this agency has not cosigned the newest entries of {agency}", status.agency)
+    return ""
+
+
+def agency_parts(status: NodeStatus) -> list[Part]:
+    """Return a table of the agencies as a node sees them."""
+    agencies = agencies_of(status)
+    if not agencies:
+        return [say("The status of the agencies is unknown: this node is not reporting it at present.")]
+    if len(agencies) == 1:
+        return [say("No other agency cosigns this log yet. Entries: {entries}", agencies[0]["entries"])]
+    columns = [say("Agency"), say("Entries"), say("Certified"), ""]
+    table = Table(columns=columns, rows=[list(row.values()) for row in agencies[:AGENCIES_SHOWN]])
+    more = len(agencies) - AGENCIES_SHOWN
+    return [table, say("… and {count} more: --json has them all", more)] if more > 0 else [table]

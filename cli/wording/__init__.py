@@ -1,0 +1,1 @@
+"""Sentences and tables that both the terminal and the office show. Nothing here prints."""

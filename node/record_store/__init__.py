@@ -1,1 +1,0 @@
-"""The stores of private records: encrypted bodies, their keys, and the access journal."""

@@ -1,0 +1,1 @@
+"""Reads records, and logs who has read them."""

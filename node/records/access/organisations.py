@@ -1,0 +1,96 @@
+"""Names the school or club that signed a record, from the scope openings of this agency's grants.
+
+Title and town are those of the grant under which the record was signed, so a certificate keeps the name
+that the school had then. The telephone number is that of the newest grant. A void grant names nobody,
+because the thief of a registrar's key may have signed it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+
+from ledger.governance.authorization import EARLY_DAYS, PlacedGrant, valid_grants
+from ledger.governance.events import parse_scope
+from ledger.records.record import Record
+from ledger.records.rights import MARK_BYTES, is_own, mark_of
+from ledger.schema.vocabulary import About, Scope
+from node.own_log.sequencer import LoggedEntry, Sequencer
+from node.records.store.grant_index import GrantIndex
+from node.records.store.records import BodyStore
+from pledger.protocol.organisation import Organisation
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Organisations:
+    """Finds the registered names of this agency's schools and issuers."""
+
+    sequencer: Sequencer
+    bodies: BodyStore
+    grants: GrantIndex
+
+    def of_unit(self, unit: str) -> Organisation:
+        """Return the name and contact details of a school or issuer, from its newest grant."""
+        return self._organisation(unit, None)
+
+    def of_agency(self, agency: str) -> Organisation:
+        """Return an `Organisation` that names only the agency. Only its own node knows its schools' names."""
+        authority = self.sequencer.state.authority
+        newest_first = (adopt.roster for adopt in authority.adopted_at(self.sequencer.state.size).terms())
+        titles = (roster.titles[agency] for roster in newest_first if agency in roster.titles)
+        return Organisation(registered_by=next(titles, ""))
+
+    def of_record(self, record: Record) -> Organisation | None:
+        """Return the school or issuer whose staff signed a record; None if the node wrote the record.
+
+        A key that has been revoked since still names its school.
+        """
+        stored = self.bodies.find(record.hash)
+        entry = None if stored is None else self.sequencer.find_each({stored.entry_id}).get(stored.entry_id)
+        return None if entry is None else self.of_entry(entry, record)
+
+    def of_entry(self, entry: LoggedEntry, record: Record) -> Organisation | None:
+        """Return the school or issuer that signed a record whose entry is known, as `of_record` does."""
+        leaf, authority = entry.leaf, self.sequencer.state.authority
+        if leaf.header.author not in authority.grants:
+            return None
+        in_force = [
+            placed
+            for placed in valid_grants(authority, leaf.header.author)
+            if placed.place < entry.place
+            and placed.grant.valid_from - EARLY_DAYS <= leaf.day <= placed.grant.valid_until
+        ]
+        for scope in _named_scopes(reversed(in_force), self.bodies):
+            if is_own(scope, record):
+                return self._organisation(scope.unit, scope.about)
+        # A restore can lose the opening of a grant. The school's newest grant then names the school.
+        keeper = self._newest_scope(record.pseudonym[:MARK_BYTES])
+        return self.of_unit(record.issuer or (keeper.unit if keeper else ""))
+
+    def value_of(self, record: Record) -> dict[str, str] | None:
+        """Return `of_record` in the form for an answer."""
+        organisation = self.of_record(record)
+        return None if organisation is None else asdict(organisation)
+
+    def _newest_scope(self, mark: bytes) -> Scope | None:
+        return self.grants.newest_scope(mark, self.sequencer.state.authority)
+
+    def _organisation(self, unit: str, signed_as: About | None) -> Organisation:
+        registered_by = self.of_agency(self.sequencer.origin.agency).registered_by
+        scope = self._newest_scope(mark_of(unit))
+        if scope is None or scope.about is None:
+            return Organisation(id=unit, registered_by=registered_by)
+        about = signed_as or scope.about
+        return Organisation(
+            id=unit,
+            title=about.title,
+            town=about.town,
+            telephone=scope.about.telephone,
+            registered_by=registered_by,
+        )
+
+
+def _named_scopes(grants: Iterable[PlacedGrant], bodies: BodyStore) -> list[Scope]:
+    """Return the scopes of the grants whose openings the node has, and that name their school."""
+    openings = (bodies.scope(placed.grant.scope) for placed in grants)
+    return [scope for scope in map(parse_scope, filter(None, openings)) if scope.about is not None]

@@ -1,0 +1,1 @@
+"""What a family sees and asks for, on its page or on paper."""

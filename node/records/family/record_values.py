@@ -1,0 +1,130 @@
+"""Puts a pupil's records into the form for the family's page: who signed each, when, and how long it is kept.
+
+The log is read once for all records, because a portfolio has hundreds of marks in a few entries.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import groupby
+from typing import Any
+
+from ledger import codec
+from ledger.days import day_number, day_of
+from ledger.governance.authorization import Author, judge_author
+from ledger.records import retention
+from ledger.records.access import is_open_to_all
+from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.records.record import Record
+from ledger.records.requests import PAPER, envelope_of, second_of
+from ledger.records.rights import is_own
+from ledger.schema.record_types import applied_kind, is_withdrawal
+from node.own_log.sequencer import LoggedEntry
+from node.records.access.read import RecordAccess
+
+
+class RecordValues:
+    """Formats records of one portfolio for the family's page."""
+
+    def __init__(
+        self,
+        access: RecordAccess,
+        portfolio: Portfolio,
+        records: Sequence[Record],
+        versions: Sequence[retention.SeenSchema],
+    ) -> None:
+        """Look up ``records`` in the log. ``versions`` are the roster versions that decide the retention."""
+        self._access = access
+        self._portfolio = portfolio
+        self._versions = versions
+        pupil = records[0].pseudonym if records else None
+        self._entries = access.logged_entries({record.hash for record in records}, pupil)
+        self._shared: dict[object, dict[str, Any]] = {}
+        self._variant_fields = {
+            kind.variant.field
+            for record_schema in (portfolio.record_schema, *(version.record_schema for version in versions))
+            for kind in record_schema.kinds.values()
+            if kind.variant is not None
+        }
+
+    def value_of(self, record: Record) -> dict[str, Any]:
+        """Describe a record for the family's page: content, state, author, retention and legal basis."""
+        entry, ended = self._entries.get(record.hash), self._portfolio.ended.get(record.hash)
+        variant = [str(record.fields.get(name)) for name in self._variant_fields]
+        alike = (entry.leaf.raw if entry else record.hash), record.kind, record.issuer, *variant
+        if alike not in self._shared:
+            self._shared[alike] = self._shared_value(record, entry)
+        state = "live" if ended is None else "withdrawn" if is_withdrawal(ended[1].fields) else "corrected"
+        return self._shared[alike] | {
+            "record": record.hash,
+            "period": record.period,
+            "fields": record.fields,
+            "state": state,
+            "replaces": record.supersedes or b"",
+            "asked_by": portfolio_records(self._portfolio).asker_of(record) if record.request else "",
+            "staff": self._staff_of(record),
+        }
+
+    def is_logged_before(self, record: Record, log_end: tuple[int, ...]) -> bool:
+        """Return whether a record entered the log before the position ``log_end`` (era and size)."""
+        entry = self._entries.get(record.hash)
+        return entry is not None and (entry.place.era, entry.place.index) < log_end
+
+    def _shared_value(self, record: Record, entry: LoggedEntry | None) -> dict[str, Any]:
+        """Return what an entry's records of a kind share. A record that is not logged yet is the node's."""
+        kind = applied_kind(self._portfolio.record_schema.kinds[record.kind], record.fields)
+        if entry is None:
+            day, author, by = self._access.unlogged_day(record), {"role": "system", "school": ""}, None
+        else:
+            day, by = entry.leaf.day, self._access.organisations.of_entry(entry, record)
+            author = self._role_and_unit(entry.leaf.header.author, record, day)
+        last = retention.last_day(self._versions, record, day)
+        return {
+            "kind": record.kind,
+            "on": day_of(day).isoformat(),
+            "author": author,
+            "by": codec.plain(by),
+            "until": "" if last is None else day_of(last).isoformat(),
+            "basis": kind.basis,
+            "act": kind.act,
+            "article": kind.article,
+            "readers": [list(reader) for reader in kind.readers],
+            "is_certified": int(is_open_to_all(kind) and entry is not None and entry.is_certified),
+        }
+
+    def _staff_of(self, record: Record) -> list[dict[str, str]]:
+        """Return role and school of the staff who entered and confirmed a family's paper form."""
+        if record.request is None or envelope_of(record).name != PAPER:
+            return []
+        signed = filter(None, (envelope_of(record), second_of(record)))
+        return [self._role_and_unit(request.key, record, day_number(request.day)) for request in signed]
+
+    def _role_and_unit(self, key: bytes, record: Record, day: int) -> dict[str, str]:
+        """Return the role and the school or issuer under which a key wrote a record; "" for a revoked key."""
+        state = self._access.sequencer.state
+        author = judge_author(state.authority, key, day=day, index=state.size)
+        if not isinstance(author, Author):
+            return {"role": "", "school": ""}
+        writers = self._portfolio.record_schema.kinds[record.kind].writing_roles
+        scopes = self._access.admission().scopes_of(author)
+        for scope in sorted(scopes, key=lambda scope: scope.role not in writers):  # grants name readers too
+            if record.kind in scope.kinds and is_own(scope, record):
+                return {"role": scope.role, "school": scope.unit}
+        return {"role": author.key_role, "school": ""}
+
+
+def merge_alike(values: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Shorten a list of records by merging neighbours that differ only in hash and fields (PROTOCOL.md).
+
+    The first record of a run gets ``more``: for each later record the hash and the fields that differ.
+    """
+    merged = []
+    for _, (first, *later) in groupby(values, key=lambda value: value | {"record": None, "fields": None}):
+        more = [[value["record"], _differences(first["fields"], value["fields"])] for value in later]
+        merged.append(first | {"more": more} if more else first)
+    return merged
+
+
+def _differences(first: dict[str, Any], later: dict[str, Any]) -> dict[str, Any]:
+    """Return the fields in which ``later`` differs from ``first``, with None for a field that it lacks."""
+    return {name: later.get(name) for name in first | later if first.get(name) != later.get(name)}

@@ -1,0 +1,1 @@
+"""Encrypted bodies, their keys, and the access journal."""

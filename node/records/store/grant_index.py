@@ -1,0 +1,90 @@
+"""Finds the staff keys of a school or issuer, without decrypting the grants of the whole region.
+
+The log hides the school of a grant, and so does this index: a row has a blind tag of the school, and the
+key under a mask. Rows are never deleted. Which of the grants count is decided by the log's `Authority`, so a
+repair or a voiding card changes nothing here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ledger.governance.authorization import Authority, valid_grants
+from ledger.governance.events import Grant, parse_scope
+from ledger.records.rights import mark_of
+from ledger.schema.vocabulary import Scope
+from node.records.store.datakeys import KeyStore
+from node.records.store.records import BodyStore
+from node.store.database import Database, Schema
+
+SCHEMA = Schema(
+    part="grants",
+    steps=(
+        (
+            "CREATE TABLE school_grant (school BLOB NOT NULL, name BLOB NOT NULL, masked_key BLOB NOT NULL, "
+            "PRIMARY KEY (school, name)) WITHOUT ROWID",
+        ),
+    ),
+)
+
+
+class GrantIndex:
+    """An index of the staff keys granted at each school or issuer.
+
+    A ``mark`` is the hash of the school's code (`ledger.records.rights.mark_of`).
+    """
+
+    def __init__(self, database: Database, data_keys: KeyStore, bodies: BodyStore) -> None:
+        self._database = database
+        self._keys = data_keys
+        self._bodies = bodies
+        self._newest: dict[bytes, Scope | None] = {}
+        """The results of `newest_scope` for the authority ``_newest_at``. A page needs them many times."""
+        self._newest_at: Authority | None = None
+
+    def add(self, grants: Iterable[Grant]) -> None:
+        """Index the grants whose rights are stored in clear text, inside the caller's transaction."""
+        for grant in grants:
+            if opening := self._bodies.scope(grant.scope):
+                school, name = self._tag(mark_of(parse_scope(opening).unit)), self._name_of(grant)
+                masked_key = self._keys.masked(name, grant.key)
+                self._database.insert("school_grant", school=school, name=name, masked_key=masked_key)
+                self._newest_at = None
+
+    def complete(self, authority: Authority) -> None:
+        """Index and commit any grants that are missing: those stored by an older version, or added by a
+        repair."""
+        known = set(self._database.column("SELECT name FROM school_grant"))
+        grants = (placed.grant for of_key in authority.grants.values() for placed in of_key)
+        if missing := [grant for grant in grants if self._name_of(grant) not in known]:
+            with self._database.transaction():
+                self.add(missing)
+
+    def keys_at(self, marks: Iterable[bytes], authority: Authority) -> list[bytes]:
+        """Return the keys that were ever granted at these schools or issuers, the oldest first."""
+        query = "SELECT name, masked_key FROM school_grant WHERE school = ?"
+        rows = (row for mark in marks for row in self._database.rows(query, (self._tag(mark),)))
+        keys = {self._keys.masked(name, masked_key) for name, masked_key in rows}
+        in_log = (key for key in keys if key in authority.grants)
+        return sorted(in_log, key=lambda key: (authority.grants[key][0].place, key))
+
+    def newest_scope(self, mark: bytes, authority: Authority) -> Scope | None:
+        """Return the newest scope that has the name of a school or issuer, and whose grant is not void."""
+        if authority is not self._newest_at:
+            self._newest, self._newest_at = {}, authority
+        if mark not in self._newest:
+            grants = [
+                placed for key in self.keys_at([mark], authority) for placed in valid_grants(authority, key)
+            ]
+            grants.sort(key=lambda placed: placed.place)
+            openings = (self._bodies.scope(placed.grant.scope) for placed in reversed(grants))
+            scopes = map(parse_scope, filter(None, openings))
+            named = (scope for scope in scopes if scope.about is not None and mark_of(scope.unit) == mark)
+            self._newest[mark] = next(named, None)
+        return self._newest[mark]
+
+    def _tag(self, mark: bytes) -> bytes:
+        return self._keys.school_tag(mark, "grants")
+
+    def _name_of(self, grant: Grant) -> bytes:
+        return self._keys.identity_tag(grant.key, b"grant" + grant.scope)

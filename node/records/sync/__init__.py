@@ -1,0 +1,1 @@
+"""Keeps the schools' workspaces in step with this node, also after a restore."""

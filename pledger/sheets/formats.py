@@ -1,0 +1,143 @@
+"""Detects a file's format from the content, and reads the sheets. This is the program of the child process.
+
+No reader limits time or memory. Other modules call `pledger.sheets.reader.read_sheets`, which does.
+"""
+
+from __future__ import annotations
+
+import io
+import re
+import sys
+import zipfile
+from dataclasses import dataclass, field, replace
+
+import msgspec
+
+from ledger.sentence import Sentence, pack
+from pledger.base.system import forbid_core_dumps, limit_own_memory
+from pledger.drafts.cells import clean
+from pledger.errors import ListMalformed, no_list
+from pledger.sheets.csv_text import decode, read_csv
+from pledger.sheets.sheet import Sheet
+
+CELLS_MAX = 3_000_000
+"""Largest sum of rows times columns that the child returns. It bounds the work of the parent."""
+
+_ARCHIVE = b"PK\x03\x04"
+_OLD_WORKBOOKS = (
+    b"\xd0\xcf\x11\xe0",
+    b"\x09\x00\x04\x00",
+    b"\x09\x02\x06\x00",
+    b"\x09\x04\x06\x00",
+    b"\x09\x08",
+)
+"""First bytes of XLS files: with the compound file container, and the older formats without it."""
+_PAGE = re.compile(r"\s*<(?:!--|!doctype|\?xml|[a-z][a-z0-9]*[\s>])", re.IGNORECASE)
+_FOREIGN = (
+    (b"%PDF", "a PDF"),
+    (b"{\\rtf", Sentence("a text document (RTF)")),
+    (b"\x1f\x8b", Sentence("a compressed archive")),
+    (b"7z\xbc\xaf", Sentence("a compressed archive")),
+    (b"Rar!", Sentence("a compressed archive")),
+    (b"PK\x05\x06", Sentence("an empty ZIP archive")),
+    (b"\x89PNG", Sentence("a picture")),
+    (b"\xff\xd8\xff", Sentence("a picture")),
+)
+_FOREIGN_PARTS = {
+    "xl/workbook.bin": Sentence("a binary workbook (XLSB)"),
+    "word/document.xml": Sentence("a Word document"),
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReadResult:
+    """What the child process that parses a file returns: the sheets, or an error.
+
+    Its messages are serialised with `ledger.sentence.pack`.
+    """
+
+    sheets: list[Sheet] = field(default_factory=list)
+    remark: str = ""
+    problem: str = ""
+    """Why the file cannot be read as a list; ``row`` and ``value`` say where."""
+    row: int | None = None
+    value: str = ""
+
+
+def is_workbook(data: bytes) -> bool:
+    """Return whether a file has a binary format, and so no encoding that a person could choose."""
+    return data.startswith((_ARCHIVE, *_OLD_WORKBOOKS))
+
+
+def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
+    """Return the `ReadResult` of reading a file, as JSON. ``file`` is its name in messages."""
+    try:
+        sheets, remark = _read(data, file, encoding)
+        sheets = [replace(sheet, name=clean(sheet.name)) for sheet in sheets]
+        if sum(len(sheet.rows) * len(sheet.columns) for sheet in sheets) > CELLS_MAX:
+            raise MemoryError
+        return msgspec.json.encode(ReadResult(sheets=sheets, remark=pack(remark)))
+    except ListMalformed as error:
+        [problem] = error.problems
+        return msgspec.json.encode(
+            ReadResult(problem=pack(problem.text), row=problem.row, value=problem.value)
+        )
+    except MemoryError:
+        raise
+    except Exception as error:  # libraries raise errors of any class for damaged input, even AssertionError
+        text = Sentence("a damaged or protected file ({problem}): save it again as XLSX", repr(error)[:200])
+        return msgspec.json.encode(ReadResult(problem=pack(text)))
+
+
+def _read(data: bytes, file: str, encoding: str) -> tuple[list[Sheet], str]:
+    """Return the sheets of a file, and a remark about its encoding. Libraries are loaded when needed."""
+    for mark, what in _FOREIGN:
+        if data.startswith(mark):
+            raise _foreign_error(file, what)
+    if data.startswith(_ARCHIVE):
+        return _read_archive(zipfile.ZipFile(io.BytesIO(data)), file), ""
+    if data.startswith(_OLD_WORKBOOKS):
+        from pledger.sheets.old_workbook import read_xls
+
+        return list(read_xls(data)), ""
+    decoded = decode(data, file, encoding)
+    if not _PAGE.match(decoded.text):
+        return [read_csv(decoded.text)], decoded.remark
+    from pledger.sheets.web_page import read_page
+
+    if (sheet := read_page(decoded.text)) is None:
+        raise _foreign_error(file, Sentence("a web page without a table"))
+    return [sheet], decoded.remark
+
+
+def _read_archive(archive: zipfile.ZipFile, file: str) -> list[Sheet]:
+    from pledger.sheets.ods import read_ods
+    from pledger.sheets.xlsx import Workbook
+
+    names = archive.namelist()
+    if "content.xml" in names:
+        return list(read_ods(archive.read("content.xml")))
+    if (workbook := Workbook(archive)).is_workbook:
+        return list(workbook.sheets())
+    known = (what for name, what in _FOREIGN_PARTS.items() if name in names)
+    raise _foreign_error(file, next(known, Sentence("a ZIP archive")))
+
+
+def _foreign_error(file: str, what: str) -> ListMalformed:
+    return no_list(file, Sentence("the file is {what}, not a list: save it as XLSX or CSV UTF-8", what))
+
+
+def main() -> None:
+    """Read a file from standard input, and write a `ReadResult`. Exit with an error if memory runs out.
+
+    The only argument is the limit of memory in bytes. The first line of the input is JSON with the file's
+    name and encoding: other users could read arguments, and the name may be that of a child.
+    """
+    forbid_core_dumps()
+    limit_own_memory(int(sys.argv[1]))
+    file, encoding = msgspec.json.decode(sys.stdin.buffer.readline(), type=tuple[str, str])
+    sys.stdout.buffer.write(outcome_of(sys.stdin.buffer.read(), file, encoding))
+
+
+if __name__ == "__main__":
+    main()

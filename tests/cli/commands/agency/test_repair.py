@@ -1,0 +1,91 @@
+"""``pledger repair`` as an operator types it, with real nodes where one is needed."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from cli.commands.auditor.fork_verdict import branch_row
+from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
+from tests.support.agencies import PASSPHRASE, Nodes
+from tests.support.operator_commands import ask, founded, registrar, say
+from tests.support.rest import at_rest
+
+
+def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
+    """An old key file without the log key is enough for a second era."""
+    district = founded(tmp_path)["district"]
+    running = nodes.serve(district)
+    size = running.status()["size"]
+    running.stop()
+    path = district.directory / "keys" / "node.key"
+    secrets = read_key_file(path, PASSPHRASE)
+    path.unlink()
+    words = ("repair", "open", "--dir", district.directory, "--reason", "key_lost", "--yes")
+    ask(*words, code=2)
+    older = {name: bytes(32) if name == "log" else seed for name, seed in secrets.items()}
+    write_key_file(path, "district", older, PASSPHRASE, os.urandom, cost=COST_MIN)
+    value = ask(*words)
+    assert value["origin"] == "test/district/2" and value["kept"]["size"] == size
+    running = nodes.serve(district)
+    at_rest(nodes)
+    assert running.status()["era"] == 2
+
+
+def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Nodes) -> None:
+    """The opening is planned beside the running node, and signed elsewhere."""
+    district = founded(tmp_path)["district"]
+    running = nodes.serve(district)
+    draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
+    plan = ("repair", "plan", "--dir", district.directory, "--reason", "key_stolen")
+    shown = ask(*plan, "-o", draft, "--rotate", "node", "--rotate", "witness")
+    held = set(read_public_keys(district.directory / "keys" / "node.key").keys)
+    assert {"log.2", "node.2", "witness.2"} <= held
+    root = district.directory / "keys" / "root.key"
+    ask("repair", "sign", draft, "--root-key", root, "-o", entry, code=2)
+    signed = ask("repair", "sign", draft, "--root-key", root, "-o", entry, *registrar())
+    assert signed["kept"] == shown["kept"] and signed["reason_code"] == "key_stolen"
+    ask("repair", "open", entry, "--dir", district.directory)
+    running.stop()
+    running = nodes.serve(district)
+    at_rest(nodes)
+    assert running.status()["era"] == 2
+    ask("repair", "open", entry, "--dir", district.directory, code=2)
+
+
+def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
+    """Without a known fork the operator has to give a reason."""
+    district = founded(tmp_path)["district"]
+    ask("repair", "plan", "--dir", district.directory, "--reason", "restored", code=5)
+    nodes.serve(district).stop()
+    before = (district.directory / "keys" / "node.key").read_bytes()
+    ask("repair", "plan", "--dir", district.directory, code=2)
+    assert "Nothing was changed" in say("repair", "plan", "--dir", district.directory, "--reason", "restored")
+    assert (district.directory / "keys" / "node.key").read_bytes() == before
+    assert not (district.directory / "era.entry").exists()
+    assert ask("repair", "list", "--dir", district.directory) == {"forks": []}
+    ask("repair", "show", "district", "--dir", district.directory, code=2)
+
+
+@pytest.mark.slow
+def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) -> None:
+    made = founded(tmp_path, ("district", "sport"))
+    running = [nodes.serve(agency) for agency in made.values()]
+    at_rest(running)
+    draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
+    district, sport = made["district"].directory, made["sport"].directory
+    ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
+    ask("repair", "sign", draft, "--dir", district, "-o", entry, *registrar())
+    ask("repair", "open", entry, "--dir", sport, code=2)
+    assert not (sport / "era.entry").exists()
+    ask("repair", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
+    assert not (tmp_path / "twice").exists()
+
+
+def test_the_table_of_branches_has_words_for_the_statuses() -> None:
+    branch = {"name": "", "size": 7, "parts_at": 5, "certified_size": 6}
+    rows = [branch_row(branch | {"status": status}) for status in ("part", "open", "closed")]
+    assert rows == [["main", 7, 5, 6, word] for word in ("kept", "unresolved", "closed")]
+    assert branch_row({"name": "a" * 64}) == ["a" * 16, "", "", "", ""], "as a running node reports it"

@@ -1,0 +1,139 @@
+"""pledger.sheets.reader: the child process with its limits, and what a person sees in a workbook."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from pledger.errors import ListMalformed
+from pledger.sheets import reader
+from pledger.sheets.sheet import FIRST_DAYS, shown_number
+from tests.conftest import RUN_CHILD
+from tests.support.list_files import archive, book_of_sheet, book_with, cells_of
+
+LISTS = Path(__file__).parents[2] / "vectors" / "lists"
+MEBIBYTE = 2**20
+
+
+@pytest.fixture
+def child(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Read files in a real child process."""
+    monkeypatch.setattr(reader, "run_child", RUN_CHILD)
+
+
+def refusal(data: bytes) -> str:
+    with pytest.raises(ListMalformed) as error:
+        reader.read_sheets(data, "list")
+    return error.value.problems[0].text
+
+
+def spreadsheet(rows: str, styles: str = "") -> bytes:
+    """Return an ODS file with one table."""
+    spaces = " ".join(
+        f'xmlns:{name}="urn:oasis:names:tc:opendocument:xmlns:{name}:1.0"'
+        for name in ("office", "style", "table", "text")
+    )
+    table = f'<table:table table:name="7а">{rows}</table:table>'
+    return archive(
+        {"content.xml": f"<office:document-content {spaces}>{styles}{table}</office:document-content>"}
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("child")
+@pytest.mark.parametrize(
+    "name",
+    ["b02-struck-part.xlsx", "04-avers-svodnaya-8b.xls", "f18-libreoffice.ods", "f21-windows-1251.csv"],
+)
+def test_the_child_gives_what_the_readers_give(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    data = (LISTS / name).read_bytes()
+    from_child = reader.read_sheets(data, name)
+    monkeypatch.undo()
+    assert from_child == reader.read_sheets(data, name)
+
+
+REPEATED = (
+    '<table:table-row table:number-rows-repeated="1000000"><table:table-cell '
+    'table:number-columns-repeated="1000"><text:p>x</text:p></table:table-cell></table:table-row>'
+)
+BOMBS: dict[str, Callable[[], bytes]] = {
+    "tags within tags": lambda: book_with(
+        {"xl/worksheets/sheet1.xml": b"<a>" + b"<b/>" * 8_000_000 + b"</a>"}
+    ),
+    "a repeated cell": lambda: spreadsheet(REPEATED),
+    "a diagonal": lambda: "".join(";" * row + "x\n" for row in range(1800)).encode(),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("child")
+@pytest.mark.parametrize("bomb", BOMBS.values(), ids=BOMBS)
+def test_a_small_file_cannot_take_the_memory(
+    bomb: Callable[[], bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reader, "MEMORY_BYTES_MAX", 150 * MEBIBYTE)
+    text = refusal(bomb())
+    assert "not be read within 150 MiB" in text or "XMLSyntaxError" in text, "libxml2 calls it a syntax error"
+
+
+@pytest.mark.usefixtures("child")
+def test_a_child_that_takes_too_long_is_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No computer starts Python in a millisecond."""
+    monkeypatch.setattr(reader, "TIME_S_MAX", 0.001)
+    assert "seconds" in refusal(b"name;value\na;5\n")
+
+
+def test_a_far_cell_is_read_like_any_other() -> None:
+    data = book_of_sheet('<row r="1048576"><c r="XFD1048576"><v>1</v></c></row>')
+    assert reader.read_sheets(data, "list").sheets[0].rows == {1048576: {16384: "1"}}
+
+
+def test_entities_are_not_expanded() -> None:
+    sheet = (
+        '<!DOCTYPE x [<!ENTITY a SYSTEM "file:///etc/passwd">]><w><row><c t="str"><v>x&a;</v></c></row></w>'
+    )
+    assert cells_of(book_with({"xl/worksheets/sheet1.xml": sheet})) == [["x"]]
+
+
+@pytest.mark.parametrize(
+    ("number", "code", "text"),
+    [
+        (80.5, "0", "81"),
+        (2.675, "0.00", "2.68"),
+        (4.5, "#,##0.0#_ ", "4.5"),
+        (4.0, "General", "4"),
+        (7, "000", "007"),
+        (0.855, "0%", "86%"),
+        (7, '0"а"', "7а"),
+        (0, "0;-0;;@", ""),
+        (0, '0;-0;"-"', "-"),
+        (5, ";;;", ""),
+        (3.5, "[Red]0", "4"),
+        (46332, "[$-419]d mmmm", "2026-11-06"),
+    ],
+)
+def test_a_number_is_read_as_its_format_shows_it(number: float, code: str, text: str) -> None:
+    assert shown_number(number, code, FIRST_DAYS[0]) == (text, "")
+
+
+def test_a_spreadsheet_of_libreoffice_is_read_as_it_is_shown() -> None:
+    struck = '<style:text-properties style:text-line-through-style="solid"/>'
+    styles = f'<style:style style:name="s">{struck}</style:style>'
+    cells = (
+        '<table:table-cell table:number-columns-repeated="2"><text:p>a<text:s/>b</text:p></table:table-cell>'
+        "<table:table-cell><office:annotation><text:p>why</text:p></office:annotation>"
+        '<text:p><text:span text:style-name="s">7</text:span>8</text:p></table:table-cell>'
+        '<table:table-cell table:formula="of:=1" office:value="80.5"><text:p>81</text:p></table:table-cell>'
+        '<table:table-cell table:style-name="s"><text:p>2</text:p></table:table-cell>'
+    )
+    rows = (
+        '<table:table-column/><table:table-column table:visibility="collapse"/>'
+        '<table:table-row table:number-rows-repeated="1000000"><table:table-cell/></table:table-row>'
+        f'<table:table-row table:visibility="filter">{cells}</table:table-row>'
+    )
+    [sheet] = reader.read_sheets(spreadsheet(rows, styles), "list").sheets
+    assert sheet.rows == {1000001: {1: "a b", 2: "a b", 3: "8", 4: "81", 5: "2"}}
+    assert sheet.oddities == {1000001: {4: "formula", 5: "struck"}}
+    assert (sheet.hidden_rows, sheet.hidden_columns) == ({1000001}, {2})
