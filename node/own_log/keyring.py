@@ -105,9 +105,8 @@ def signing_keys(keyring: Keyring, card: Card | None, new: SigningKey) -> Sequen
     ``card`` is the present card. Without a card, ``new`` is the log key, because the log's first entry will
     name it. Raise `Conflict` if a secret of the card is missing.
     """
-    log, sealing = new, b""
+    log = new
     if card is not None:
         keyring.check_in_force(card)
-        log, sealing = keyring.signer("log", card.log_key), card.sealing_key
-    seeds = keyring.sealing_seeds(sealing)
-    return SequencerKeys(log=log, sealing_seeds=seeds, check_card=keyring.check_card)
+        log = keyring.signer("log", card.log_key)
+    return SequencerKeys(log=log, sealing_seeds=keyring.sealing_seeds, check_card=keyring.check_card)

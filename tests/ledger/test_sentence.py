@@ -115,3 +115,7 @@ def test_a_stored_sentence_keeps_its_plural_within_the_same_bound() -> None:
     assert unpack(pack(Sentence("{count} entry", 12, plural="{count} entries"))) == "12 entries"
     with pytest.raises(ValueError, match="no sentence"):
         from_value(["{count}", {"count": 2, "long": "x" * 1000, "plural": "{long}" * 1000}])
+
+
+def test_a_program_can_still_give_an_error_its_values_in_order() -> None:
+    assert str(Malformed("{path}: has no {key}", "a.toml", "url")) == "a.toml: has no url"

@@ -49,13 +49,9 @@ class RecordValues:
 
     def value_of(self, record: Record) -> dict[str, Any]:
         """Describe a record for the family's page: content, state, author, retention and legal basis."""
-        entry, ended = self._entries.get(record.hash), self._portfolio.ended.get(record.hash)
-        variant = [str(record.fields.get(name)) for name in self._variant_fields]
-        alike = (entry.leaf.raw if entry else record.hash), record.kind, record.issuer, *variant
-        if alike not in self._shared:
-            self._shared[alike] = self._shared_value(record, entry)
+        ended = self._portfolio.ended.get(record.hash)
         state = "live" if ended is None else "withdrawn" if is_withdrawal(ended[1].fields) else "corrected"
-        return self._shared[alike] | {
+        return self._shared_value(record) | {
             "record": record.hash,
             "period": record.period,
             "fields": record.fields,
@@ -70,13 +66,27 @@ class RecordValues:
         entry = self._entries.get(record.hash)
         return entry is not None and (entry.place.era, entry.place.index) < log_end
 
-    def _shared_value(self, record: Record, entry: LoggedEntry | None) -> dict[str, Any]:
-        """Return what an entry's records of a kind share. A record that is not logged yet is the node's."""
+    def _shared_value(self, record: Record) -> dict[str, Any]:
+        """Return `_describe`, which is the same for an entry's records of one kind, variant and issuer."""
+        entry = self._entries.get(record.hash)
+        if entry is None:
+            return self._describe(record, None)
+        variant = [str(record.fields.get(name)) for name in self._variant_fields]
+        alike = (entry.leaf.raw, record.kind, record.issuer, *variant)
+        if alike not in self._shared:
+            self._shared[alike] = self._describe(record, entry)
+        return self._shared[alike]
+
+    def _describe(self, record: Record, entry: LoggedEntry | None) -> dict[str, Any]:
+        """Return a record's author, retention and legal basis. A record without an entry is the node's."""
         kind = applied_kind(self._portfolio.record_schema.kinds[record.kind], record.fields)
         if entry is None:
-            day, author, by = self._access.unlogged_day(record), {"role": "system", "school": ""}, None
+            day = self._access.unlogged_day(record)
+            by = None
+            author = {"role": "system", "school": ""}
         else:
-            day, by = entry.leaf.day, self._access.organisations.of_entry(entry, record)
+            day = entry.leaf.day
+            by = self._access.organisations.of_entry(entry, record)
             author = self._role_and_unit(entry.leaf.header.author, record, day)
         last = retention.last_day(self._versions, record, day)
         return {
