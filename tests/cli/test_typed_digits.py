@@ -14,6 +14,7 @@ from tests.support.keyboards import KEYBOARDS, on_keyboard
 from tests.support.list_files import book
 
 
+@pytest.mark.slow
 def test_lists_mean_the_same_pupils(clerk: Clerk) -> None:
     before = clerk.register()
     clerk.enrol(roster=on_keyboard(ROSTER))

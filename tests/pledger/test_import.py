@@ -4,6 +4,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 
 def import_beside(folder: Path, *modules: str) -> str:
     """Import the workspace in a program with these empty modules; return what it printed as an error."""
@@ -13,6 +15,7 @@ def import_beside(folder: Path, *modules: str) -> str:
     return subprocess.run(words, cwd=folder, capture_output=True, text=True, check=False).stderr
 
 
+@pytest.mark.slow
 def test_a_program_may_have_its_own_cli_and_node(tmp_path: Path) -> None:
     assert import_beside(tmp_path, "cli", "node") == ""
 

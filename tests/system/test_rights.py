@@ -359,6 +359,7 @@ def days_of_destruction(parent: Caller) -> list[str]:
 
 
 @pytest.mark.parametrize("spent", ["printed", "first digits"])
+@pytest.mark.slow
 def test_no_parent_takes_the_others_place_with_a_spent_key(town: SchoolDistrict, spent: str) -> None:
     """The father has seen the mother's paper, or the digits that she has changed since."""
     printed = SigningKey(os.urandom(32))

@@ -79,6 +79,7 @@ WRONG = {
 }
 
 
+@pytest.mark.slow
 def test_a_wrong_certificate_is_explained_and_a_private_authority_is_trusted(
     tmp_path: Path, authority: trustme.CA
 ) -> None:
@@ -108,6 +109,7 @@ def test_a_wrong_certificate_is_explained_and_a_private_authority_is_trusted(
     )
 
 
+@pytest.mark.slow
 def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
     tmp_path: Path, authority: trustme.CA
 ) -> None:

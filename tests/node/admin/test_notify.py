@@ -39,6 +39,7 @@ def new_mail(agency: Agency, mailbox: Path) -> str | None:
     return mailbox.read_text() if mailbox.exists() else None
 
 
+@pytest.mark.slow
 def test_each_change_is_told_once(agency: Agency, nodes: Nodes, mailbox: Path) -> None:
     """A backup that only grows older is no news. Damaged settings no longer name the program."""
     notifying(agency, "tee", mailbox)

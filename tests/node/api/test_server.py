@@ -165,6 +165,7 @@ def test_a_header_drop_by_drop_is_cut_off(port: int) -> None:
         assert time.monotonic() < end, "it is kept open"
 
 
+@pytest.mark.slow
 def test_a_body_that_never_ends_is_refused(port: int) -> None:
     answer = ask(port, "POST / HTTP/1.1\nHost: x\nContent-Length: 100\n\nhalf")
     assert answer.startswith(b"HTTP/1.1 408")
@@ -259,6 +260,7 @@ def test_behind_a_proxy_each_school_counts_for_itself(port: int, sender: str, na
         assert connection.recv(1000).endswith(f"\r\n\r\n{asker}".encode())
 
 
+@pytest.mark.slow
 def test_answers_that_nobody_takes_fill_no_memory(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """The server cuts off the oldest connection of the network that leaves most bytes unread."""
     monkeypatch.setattr(server, "REST_TIMEOUT_S", 3600.0)

@@ -153,6 +153,7 @@ _URLS = st.builds("http://{}:{}{}".format, _HOSTS, st.integers(1, 65535), st.sam
     peers=st.dictionaries(_NAMES, st.lists(_URLS, min_size=1, max_size=3)),
 )
 @example(ledger="a", agency="b", url="http://10.0.0.8", port=1, peers={"school.7": ["http://10.0.0.7"]})
+@pytest.mark.slow
 def test_what_the_tool_writes_is_what_the_node_reads(
     ledger: str, agency: str, url: str, port: int, peers: dict[str, list[str]]
 ) -> None:

@@ -60,6 +60,7 @@ def offer(net: Net, by: str = "root", **changes: Any) -> None:
     assert net.run(net.peers["sport"].service.answer(request)).status == 200
 
 
+@pytest.mark.slow
 def test_the_peers_learn_a_new_address_although_the_old_one_is_dead(net: Net) -> None:
     move(net)
     net.wait_for(lambda: has_all(net), 10)
@@ -80,6 +81,7 @@ def test_an_offered_card_adds_an_address_only_if_it_is_signed_and_the_newest(net
     assert peers.node_key("district") == node_key
 
 
+@pytest.mark.slow
 def test_the_doctor_names_a_peer_of_an_older_release_and_the_line_that_helps(net: Net) -> None:
     carry = net.carry
 

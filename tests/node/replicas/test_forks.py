@@ -113,6 +113,7 @@ def heads_at(net: Net, name: str) -> set[Head]:
     return {branch.head for branch in net.peers[name].node.stores.histories.of_era(FIRST)}
 
 
+@pytest.mark.slow
 def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tmp_path: Path) -> None:
     """Each node fetches the other branch, and a third node learns both branches from either node."""
     with net_of(tmp_path, *FOUR) as net:

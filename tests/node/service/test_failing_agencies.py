@@ -15,6 +15,8 @@ from pledger.protocol.messages import Request, Response, WrongCertificate
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring, is_forked_everywhere, start_certified
 from tests.support.virtual_network import Net, net_of
 
+pytestmark = pytest.mark.slow
+
 FOUR = ("centre", "district", "north", "sport")
 
 

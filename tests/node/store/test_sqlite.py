@@ -39,6 +39,7 @@ def texts(database: SqliteDatabase) -> list[bytes]:
     return [row[0] for row in database.rows("SELECT text FROM note ORDER BY id")]
 
 
+@pytest.mark.slow
 def test_kill_in_the_middle_of_a_transaction_leaves_the_last_commit(tmp_path: Path) -> None:
     program = (
         "import sys, pathlib; from node.store.sqlite import SqliteDatabase\n"

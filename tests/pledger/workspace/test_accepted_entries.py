@@ -30,6 +30,8 @@ from tests.support.rest import at_rest
 from tests.support.staff_workspace import PASSPHRASE
 from tests.support.town import NAMES, Town
 
+pytestmark = pytest.mark.slow
+
 
 def town_of(folder: Path, nodes: Nodes, *names: str) -> Town:
     """Return running agencies, a clerk with a class, and a copy of the district's whole folder."""

@@ -66,6 +66,7 @@ def issued(agency: Agency, nodes: Nodes, *options: object) -> dict[str, Any]:
 ALL = [word for name in ("witness", "node", "system", "sealing") for word in ("--rotate", name)]
 
 
+@pytest.mark.slow
 def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nodes: Nodes) -> None:
     """The old system key stays behind the new system key, and the log verifies."""
     nodes.serve(district)

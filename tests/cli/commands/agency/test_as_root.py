@@ -57,6 +57,7 @@ def files_of_root(server: Path) -> list[str]:
     return [path.name for path in written if path.stat().st_uid != NOBODY]
 
 
+@pytest.mark.slow
 def test_the_secrets_stay_roots_and_all_that_is_written_is_the_owners(
     server: Path, agency: Agency, nodes: Nodes
 ) -> None:

@@ -90,6 +90,7 @@ def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, in
         return costs | {name: cost(lambda words=words: ask(*words)) for name, words in commands.items()}  # type: ignore[misc]
 
 
+@pytest.mark.slow
 def test_no_command_fetches_more_from_a_longer_log(tmp_path: Path, nodes: Nodes) -> None:
     """Both logs end equally far into a bundle. Only proofs grow, by a few hashes."""
     agencies: dict[Path, Agency] = {}
@@ -109,6 +110,7 @@ def test_an_old_copy_of_the_database_hides_no_revocation(tmp_path: Path, nodes: 
     assert [row["revoked_at"] for row in ask("staff", "list", "--agency-dir", copy)["staff"]] == ["1:3"]
 
 
+@pytest.mark.slow
 def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> None:
     agency = served(tmp_path, nodes)
     own, _ = (admitted(agency, tmp_path / school, school) for school in ("school-7", "school-70"))
@@ -118,6 +120,7 @@ def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> No
 
 
 @pytest.mark.parametrize("has_route", [True, False], ids=["new node", "node of 0.1.0"])
+@pytest.mark.slow
 def test_join_finds_a_grant_and_a_revocation(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, has_route: bool
 ) -> None:

@@ -17,6 +17,7 @@ from tests.support.clerks import clerk_of, grant
 from tests.support.http_servers import http_server
 
 
+@pytest.mark.slow
 def test_a_clerk_waits_for_her_turn_and_her_list_is_recorded(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -21,6 +21,8 @@ from tests.support.clerks import Clerk, clerk_of, give_names, grant, stopped_nod
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, refile
 
+pytestmark = pytest.mark.slow
+
 RESULTS = (
     "local_id;school_year;term;subject_title;scale;value;result_type\n"
     "7a-01;2024/2025;q1;Алгебра;ru5;5;term\n"
@@ -156,7 +158,6 @@ def test_a_corrected_and_a_withdrawn_record_say_so(clerk: Clerk) -> None:
     assert "withdrawn (decision_changed)" in clerk.type("show", geo).stdout
 
 
-@pytest.mark.slow
 def test_no_proof_is_written_against_the_familys_no(clerk: Clerk) -> None:
     """The clerk's computer has all that a proof needs, but asks the node first."""
     slips_of(clerk, "7a-01")[0].open().ask("restrict", {"scope": "showing"})
@@ -208,7 +209,6 @@ def test_a_misfiled_record_is_not_proven_but_the_right_one_is_named(clerk: Clerk
     clerk.type("prove", right["record"], "-o", path)
 
 
-@pytest.mark.slow
 def test_the_same_list_does_not_bring_back_withdrawn_records(clerk: Clerk) -> None:
     """The node would take these rows as new."""
     refile(clerk, signed(clerk, "Алгебра", "5").hash.hex(), "7a-02")
@@ -230,7 +230,6 @@ def test_the_same_list_does_not_bring_back_withdrawn_records(clerk: Clerk) -> No
     assert (rest["recorded"], rest["already_recorded"]) == (0, 1)
 
 
-@pytest.mark.slow
 def test_a_record_that_was_moved_wrongly_is_moved_on_by_its_new_hash(clerk: Clerk) -> None:
     """The record of the second pupil is gone too, so a refused proof names only the withdrawal."""
     wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
@@ -243,7 +242,6 @@ def test_a_record_that_was_moved_wrongly_is_moved_on_by_its_new_hash(clerk: Cler
     assert not path.exists()
 
 
-@pytest.mark.slow
 def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> None:
     """The record that it had corrected goes too; other records of the entry can still be proven."""
     first, neighbour = signed(clerk, "Алгебра", "5"), signed(clerk, "География", "3")
@@ -349,7 +347,6 @@ def test_a_computer_whose_clock_is_wrong_works_and_is_told(
     assert "this computer's clock says" in result.stderr and "Added record" in result.stdout
 
 
-@pytest.mark.slow
 def test_a_list_without_places_does_not_replace_a_recorded_place(clerk: Clerk) -> None:
     head, award = "local_id;kind;title;date", "7a-01;sport_award;Skiing;14.10.2024"
     clerk.type("import", clerk.file("award.csv", f"{head};result\n{award};3 место\n"), "--yes")

@@ -116,6 +116,7 @@ def test_ctrl_c_ends_the_waiting_and_loses_nothing(clerk: Clerk) -> None:
     assert clerk.states() == ["waiting"]
 
 
+@pytest.mark.slow
 def test_sending_is_tried_again_while_another_command_holds_the_workspace(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,6 +184,7 @@ def test_a_list_refused_as_late_is_imported_by_a_colleague_and_recorded_once(
     assert (sent["recorded"], sent["already_recorded"], clerk.entries()) == (0, 2, [])
 
 
+@pytest.mark.slow
 def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_child(
     clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:

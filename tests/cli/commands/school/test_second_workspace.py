@@ -70,6 +70,7 @@ def test_a_copy_signs_no_correction_that_was_checked_earlier(clerk: Clerk, copy:
     assert copy.states() == ["accepted"]
 
 
+@pytest.mark.slow
 def test_one_workspace_is_never_taken_for_two(clerk: Clerk) -> None:
     clerk.enrol("--again")
     move_up(clerk, "7", "8", "2025-09-01")

@@ -39,6 +39,7 @@ def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
 
 
+@pytest.mark.slow
 def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -93,6 +94,7 @@ def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> Non
         assert "withdrawn for this pupil earlier" in refused.output
 
 
+@pytest.mark.slow
 def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None:
     """The node would refuse the whole second list, days later."""
     rows = "".join(RESULTS.splitlines(keepends=True)[:2]).replace(";q1;", ";q2;")

@@ -58,6 +58,7 @@ def test_a_person_answers_four_questions_and_invents_one_passphrase(
     check_founded(founder, nodes)
 
 
+@pytest.mark.slow
 def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: NewUser, nodes: Nodes) -> None:
     made = founder.init()
     founder.serve(nodes)
@@ -122,6 +123,7 @@ def test_a_busy_port_changes_nothing(founder: NewUser) -> None:
 @pytest.mark.parametrize(
     "step", ["agency.make_keys", "setup.begin", "founding.connect_workspace", "founding.grant_key"]
 )
+@pytest.mark.slow
 def test_init_is_typed_again_after_a_failure(
     founder: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, step: str
 ) -> None:

@@ -52,6 +52,7 @@ def test_mistakes_and_the_alarm_are_shown_and_no_page_has_a_whole_key(clerk: Cle
         assert read_colleagues(clerk.store).all == ()
 
 
+@pytest.mark.slow
 def test_a_club_gets_names_by_check_codes(clerk: Clerk, tmp_path: Path) -> None:
     club = clerk_of(clerk.agency, tmp_path / "club", "club", unit="chess", is_issuer=True)
     grant(clerk.agency, "club", unit="chess", is_issuer=True)

@@ -49,6 +49,7 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
 
 
+@pytest.mark.slow
 def test_namesakes_are_told_apart_by_their_numbers(office: OfficeClient) -> None:
     """The new child gets the number from the school's own system."""
     office.get("add")

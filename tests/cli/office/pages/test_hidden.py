@@ -16,6 +16,7 @@ SYLLABLES = ["ban", "cor", "dil", "fex", "gum", "hat", "kep", "los", "mir", "nuv
 
 
 @pytest.mark.parametrize("pupils", [35, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.slow
 def test_a_person_keeps_or_destroys_each_case(clerk: Clerk, pupils: int) -> None:
     names = [f"O'Brien {''.join(syllables).title()}" for syllables in product(SYLLABLES, repeat=3)][:pupils]
     rows = [f"7c-{number:04};{names[number]};basic;7;new;2024-09-01;7в" for number in range(pupils)]
@@ -40,6 +41,7 @@ def test_a_person_keeps_or_destroys_each_case(clerk: Clerk, pupils: int) -> None
     assert len(clerk.marks("value")) == pupils - 1
 
 
+@pytest.mark.slow
 def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
     def fail(*_: object) -> None:
         raise StoreError("the disk is slow")
@@ -54,6 +56,7 @@ def test_the_first_page_says_that_news_do_not_arrive(clerk: Clerk) -> None:
 
 
 @pytest.mark.usefixtures("two_marks")
+@pytest.mark.slow
 def test_no_page_shows_a_hidden_record_or_fails_without_it(clerk: Clerk) -> None:
     """All records are hidden, even the enrolments. The test follows every link.
 

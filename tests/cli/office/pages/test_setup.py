@@ -32,6 +32,7 @@ def paper(agency: Agency, **other: str) -> dict[str, str]:
     return {"invitation": agency.invitation, "unit": UNIT, **phrases, **other}
 
 
+@pytest.mark.slow
 def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:

@@ -96,6 +96,7 @@ def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pyte
     office.close()
 
 
+@pytest.mark.slow
 def test_waiting_entries_are_sent_automatically_even_after_a_fault(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -117,6 +118,7 @@ def test_waiting_entries_are_sent_automatically_even_after_a_fault(
         wait_for(lambda: "everything has been sent" in office.get("classes"), "the page to say so")
 
 
+@pytest.mark.slow
 def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
@@ -125,6 +127,7 @@ def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClie
         assert "These lists will be sent as soon as the server" in office.press("Open", passphrase=PASSPHRASE)
 
 
+@pytest.mark.slow
 def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
     office = unlocked_office(clerk.home)
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
@@ -136,6 +139,7 @@ def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
     assert clerk.states() == ["waiting"]
 
 
+@pytest.mark.slow
 def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeClient) -> None:
     office.get("classes")
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
@@ -183,6 +187,7 @@ def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) ->
     assert terms(marks) == [("q2", "4"), ("q2", "5")]
 
 
+@pytest.mark.slow
 def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient) -> None:
     """The type of result follows from the term."""
     open_list(office, "clerk-marks.csv")
@@ -191,6 +196,7 @@ def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient
     assert terms(marks) == [("year", "4"), ("year", "5")]
 
 
+@pytest.mark.slow
 def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office: OfficeClient) -> None:
     marks.type("import", marks.file("right.csv", RESULTS.replace("q1", "q2")), "--yes")
     open_list(office, "clerk-marks.csv")

@@ -46,6 +46,7 @@ def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     assert missing(office) == 0
 
 
+@pytest.mark.slow
 def test_slips_that_were_not_printed_are_made_anew(computer: Computer, office: OfficeClient) -> None:
     office.get("classes")
     office.press("7а: make and print slips (3)")

@@ -111,6 +111,7 @@ def test_no_part_of_a_proof_is_a_proof(erased: Erased) -> None:
         assert erased.proven(erased.having(part)) == set(), chosen
 
 
+@pytest.mark.slow
 def test_a_changed_byte_makes_no_proof_cover_more_and_raises_nothing(erased: Erased) -> None:
     data, refused = codec.dump(erased.proof), 0
     for at in range(0, len(data), 11):

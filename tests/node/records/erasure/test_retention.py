@@ -75,6 +75,7 @@ def test_a_shorter_retention_is_announced_and_holds_30_days_after_the_node_saw_i
     assert state_after(school, range(76, 77)) == "erased"
 
 
+@pytest.mark.slow
 def test_a_shorter_retention_that_is_taken_back_in_time_destroys_nothing(
     school: School, parent: Parent
 ) -> None:

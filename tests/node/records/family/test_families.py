@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
@@ -15,6 +16,7 @@ from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
 from ledger.records.slip import slip_key
+from node.records.store.scrub import Scrub
 from pledger.protocol.signed_request import OfFamily, format_request
 from tests.support.agencies import mark
 from tests.support.attacks import covers
@@ -82,6 +84,18 @@ def test_only_what_was_logged_after_the_last_visit_of_an_earlier_day_is_unseen(
     assert unseen() == unseen() == {after.hash}
     parent.now_ms += MS_PER_DAY
     assert unseen() == set()
+
+
+def test_visits_keep_their_data_key_and_never_repeat_a_nonce(school: School) -> None:
+    mother, _ = two_parents(school)
+    stores = school.node.stores
+    rows = set()
+    for _ in range(3):
+        mother.now_ms += HOUR_MS
+        mother.see()
+        rows |= set(stores.database.rows("SELECT data_key, sealed_nonce FROM visits"))
+        Scrub(stores.database, stores.keys_database, stores.data_keys).check_all()
+    assert sorted(Counter(data_key for data_key, _ in rows).values())[-1] == 3
 
 
 @pytest.mark.slow

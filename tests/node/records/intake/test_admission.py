@@ -451,6 +451,7 @@ def test_garbage_is_a_client_error(local: LocalAgency, value: object) -> None:
 
 @_SPOILED
 @given(fields=st.dictionaries(st.sampled_from(["org_id", "date", "value", "term", "x"]), _VALUES, max_size=5))
+@pytest.mark.slow
 def test_a_record_of_garbage_fields_is_a_client_error(local: LocalAgency, fields: dict[str, Any]) -> None:
     for kind in ("enrolment", "subject_result", "notice", "nonsense"):
         for supersedes in (None, records_of("anna")[2].hash):

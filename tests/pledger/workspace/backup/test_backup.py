@@ -36,6 +36,8 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.pupil_changes import at_work, rename
 from tests.support.staff_workspace import PASSPHRASE
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def stick(tmp_path: Path) -> Path:

@@ -69,6 +69,7 @@ def everything_on(clerk: Clerk) -> list[OutboxEntry]:
         return [*session.outbox.entries(), *session.shared.entries()]
 
 
+@pytest.mark.slow
 def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -89,6 +90,7 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
 
 
 @pytest.mark.parametrize("forged", [None, b"", bytes(64), bytes(65)])
+@pytest.mark.slow
 def test_files_that_somebody_deletes_from_the_folder_are_written_again(
     clerk: Clerk, colleague: Clerk, folder: Path, forged: bytes | None
 ) -> None:
@@ -104,6 +106,7 @@ def test_files_that_somebody_deletes_from_the_folder_are_written_again(
     assert [path.name for path in (folder / colleague.key[:16]).iterdir()] == ["here"], "nothing comes twice"
 
 
+@pytest.mark.slow
 def test_a_record_that_is_shown_again_follows_through_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -185,6 +188,7 @@ def damaged(data: bytes) -> list[bytes]:
     return [data[:-1], *(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :] for at in places)]
 
 
+@pytest.mark.slow
 def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -213,6 +217,7 @@ def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:
     return seal_colleague_file(file, key(writer), reader)
 
 
+@pytest.mark.slow
 def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> None:
     with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="this key has no rights"):
@@ -244,6 +249,7 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
     assert {mark.hash for mark in marks(new)} == {mark.hash for mark in marks(clerk)}
 
 
+@pytest.mark.slow
 def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
     """An examination office gets only the chosen classes, with their pseudonyms."""
     with at_work(clerk) as session:
@@ -406,6 +412,7 @@ def test_a_colleague_s_copy_of_an_earlier_name_does_not_undo_a_later_name(
         assert computer.register().pupils["7a-01"].name == "Премудрова Алёна"
 
 
+@pytest.mark.slow
 def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Clerk) -> None:
     """A class register that names a portfolio twice could not be opened again."""
     with at_work(clerk) as session:
@@ -440,6 +447,7 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
         assert "7b-01" not in computer.register().pupils
 
 
+@pytest.mark.slow
 def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
     """Text that is no ISO date would sort behind all days."""
     with at_work(clerk) as session, pytest.raises(LedgerError):

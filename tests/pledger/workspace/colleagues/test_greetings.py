@@ -29,6 +29,8 @@ from pledger.workspace.sync.joining import ask_for_rights
 from tests.support.clerks import AWARD_FIELDS, Clerk, clerk_of, give_names, grant, live_records
 from tests.support.pupil_changes import at_work
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
@@ -99,7 +101,6 @@ def test_the_registrars_code_makes_two_colleagues_in_any_order(clerk: Clerk, fol
     assert [path for path in folder.iterdir() if path.is_file()] == []
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("two_marks")
 def test_everybody_gets_what_the_secretary_chose_and_what_the_others_signed(
     clerk: Clerk, folder: Path

@@ -36,6 +36,7 @@ def live(clerk: Clerk) -> list[tuple[str, ...]]:
     )
 
 
+@pytest.mark.slow
 def test_an_edited_row_corrects_its_record(clerk: Clerk) -> None:
     header, four, five = download(clerk)
     path = file_of(clerk, header, four.replace("quarter 1", "quarter 2"), five.replace("Алгебра", "История"))
@@ -52,6 +53,7 @@ def test_an_edited_row_corrects_its_record(clerk: Clerk) -> None:
     assert len(clerk.entries()) == before + 1
 
 
+@pytest.mark.slow
 def test_a_changed_value_is_corrected_too(clerk: Clerk) -> None:
     header, four, five = download(clerk)
     path = file_of(clerk, header, four.replace('"4"', '"3"'), five)
@@ -59,6 +61,7 @@ def test_a_changed_value_is_corrected_too(clerk: Clerk) -> None:
     assert live(clerk) == [("3", "q1", "Алгебра"), ("5", "q1", "Алгебра")]
 
 
+@pytest.mark.slow
 def test_a_copied_row_and_a_row_without_checksum_are_new_records(clerk: Clerk) -> None:
     header, four, five = download(clerk)
     copies = four.replace("quarter 1", "quarter 2"), CHECKSUM.sub("", five.replace("quarter 1", "quarter 2"))
@@ -67,6 +70,7 @@ def test_a_copied_row_and_a_row_without_checksum_are_new_records(clerk: Clerk) -
     assert len(live(clerk)) == 4
 
 
+@pytest.mark.slow
 def test_a_row_of_unclear_origin_signs_nothing(clerk: Clerk) -> None:
     """Two rows come from one record, and the third is from a download of version 0.1.0."""
     header, four, five = download(clerk)

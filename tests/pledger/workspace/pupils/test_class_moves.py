@@ -26,6 +26,7 @@ from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
 
 
+@pytest.mark.slow
 def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Nodes) -> None:
     """Enrolment, move, transfer and a second local id pass the rules; a repeated transfer adds nothing."""
     go_online(new_clerk, nodes)
@@ -54,6 +55,7 @@ def test_a_move_is_one_entry_whose_stage_follows_from_the_level(
         assert record.fields.items() >= {"entry_type": how, "stage": stage, "class_level": level}.items()
 
 
+@pytest.mark.slow
 def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
     """Last year's enrolment is entered after this year's, and the pupil stays in this year's class."""
     move_up(clerk, "7а", "9а", "2026-09-01")
@@ -126,6 +128,7 @@ def test_a_name_in_a_file_means_the_newer_portfolio_of_a_pupil_who_came_back(off
     assert [pupil.local_id for pupil in found] == ["7a-02"]
 
 
+@pytest.mark.slow
 def test_a_colleague_takes_the_names_after_a_pupil_came_back(offline_clerk: Clerk, nodes: Nodes) -> None:
     """The colleague knows only the first stay, and has both stays afterwards."""
     go_online(offline_clerk, nodes)
@@ -204,6 +207,7 @@ def test_a_pupil_is_found_by_name_number_and_class(offline_clerk: Clerk) -> None
         assert [pupil.local_id for pupil in search_pupils(pupils, typed)] == found
 
 
+@pytest.mark.slow
 def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: Nodes) -> None:
     """The register came back from a file, but the signed entries did not."""
     new_clerk.enrol("--offline")

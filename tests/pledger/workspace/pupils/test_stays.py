@@ -30,6 +30,7 @@ def stays(clerk: Clerk, local_id: str) -> list[str]:
     return [stay.left_on for stay in earlier_stays(pupils, pupils[local_id])]
 
 
+@pytest.mark.slow
 def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_stays_are_separated(
     clerk: Clerk,
 ) -> None:
@@ -47,6 +48,7 @@ def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_st
     assert len(clerk.entries()) == signed
 
 
+@pytest.mark.slow
 def test_a_joining_and_its_undoing_reach_colleagues_and_outlast_older_lines(
     clerk: Clerk, colleague: Clerk
 ) -> None:

@@ -258,6 +258,7 @@ def test_an_accepted_entry_keeps_its_proven_receipt(sender: Sender) -> None:
     assert sender.outbox.entries()[0].receipt == receipt(sender.log, 2)
 
 
+@pytest.mark.slow
 def test_a_list_takes_one_signature_for_each_4096_records(sender: Sender) -> None:
     """The largest entry can be read back, however short its labels are."""
     records = [record(number=number) for number in range(RECORDS_MAX + 1)]

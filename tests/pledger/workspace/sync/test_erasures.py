@@ -99,6 +99,7 @@ def calls_of(patch: pytest.MonkeyPatch, owner: type, name: str) -> list[Any]:
     return results
 
 
+@pytest.mark.slow
 def test_a_node_that_says_destroyed_wipes_nothing(clerk: Clerk, colleague: Clerk, clock: MovedClock) -> None:
     """The records are hidden, however long the node lies, and come back when the node shows them again."""
     exchange(clerk, colleague)
@@ -163,6 +164,7 @@ def test_what_both_parents_had_erased_is_destroyed_after_thirty_days(
         assert len(PROOFS.read(session.store)) == 1
 
 
+@pytest.mark.slow
 def test_a_confirmed_form_is_a_proof(clerk: Clerk, deputy: Clerk, clock: MovedClock) -> None:
     erased = mark_of(clerk, "5")
     with at_work(clerk) as session:
@@ -181,6 +183,7 @@ def proof_by_node(patch: pytest.MonkeyPatch, change: Callable[[ErasureProof], Er
     patch.setattr(ErasureProofs, "_proof", lambda *arguments: change(honest(*arguments)))
 
 
+@pytest.mark.slow
 def test_a_node_cannot_leave_out_the_slip_that_a_colleague_has_made(
     clerk: Clerk, colleague: Clerk, deputy: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -211,6 +214,7 @@ def refuse_again(clerk: Clerk, name: bytes) -> None:
         session.outbox.update(refused(entry, "lost"))
 
 
+@pytest.mark.slow
 def test_a_node_cannot_leave_out_a_slip_by_refusing_it_afterwards(
     clerk: Clerk, deputy: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -235,6 +239,7 @@ def test_a_node_cannot_leave_out_a_slip_by_refusing_it_afterwards(
     assert UNPROVEN in news(clerk)
 
 
+@pytest.mark.slow
 def test_a_node_that_refuses_a_hidden_correction_afterwards_wipes_no_earlier_version(
     clerk: Clerk, clock: MovedClock
 ) -> None:
@@ -248,6 +253,7 @@ def test_a_node_that_refuses_a_hidden_correction_afterwards_wipes_no_earlier_ver
     assert stored(clerk) == before
 
 
+@pytest.mark.slow
 def test_a_node_that_invents_requests_hides_nothing_in_silence_and_no_enrolment(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -260,6 +266,7 @@ def test_a_node_that_invents_requests_hides_nothing_in_silence_and_no_enrolment(
     assert told in " ".join(clerk.type("outbox", "hidden").stderr.split())
 
 
+@pytest.mark.slow
 def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: MovedClock) -> None:
     """The node shows the mark again for a moment, as after an undo, and then presents the same request."""
     slips_of(clerk, "7a-01")[0].open().ask("erase", MARKS)
@@ -272,6 +279,7 @@ def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: Move
     assert UNPROVEN in news(clerk)
 
 
+@pytest.mark.slow
 def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
     clerk: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -287,6 +295,7 @@ def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
     assert marks(clerk) == [] and "no longer reports them as erased" in news(clerk)
 
 
+@pytest.mark.slow
 def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk, clock: MovedClock) -> None:
     expired = {mark_of(clerk, "4"), mark_of(clerk, "5")}
     clock.later(20 * 366)
@@ -302,6 +311,7 @@ def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk,
     assert [len(answer) for answer in answers if answer] == [2, 2] and not expired & stored(clerk)
 
 
+@pytest.mark.slow
 def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Clerk, nodes: Nodes) -> None:
     """Later questions name only the entry with the hidden record, and not the class list."""
     gone = mark_of(clerk, "4")
@@ -322,6 +332,7 @@ def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Cler
     assert asked == [1] and marks(clerk) == ["5"]
 
 
+@pytest.mark.slow
 def test_a_clock_that_runs_ahead_destroys_nothing(
     clerk: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -333,6 +344,7 @@ def test_a_clock_that_runs_ahead_destroys_nothing(
     assert "correct this computer's clock" in news(clerk) and erased in stored(clerk)
 
 
+@pytest.mark.slow
 def test_a_colleagues_copy_of_a_misfiled_record_goes_only_after_the_confirmation(
     clerk: Clerk, colleague: Clerk, deputy: Clerk, clock: MovedClock
 ) -> None:
@@ -351,6 +363,7 @@ def test_a_colleagues_copy_of_a_misfiled_record_goes_only_after_the_confirmation
     assert wrong not in stored(colleague)
 
 
+@pytest.mark.slow
 def test_a_person_decides_about_each_case(clerk: Clerk, colleague: Clerk) -> None:
     five, four = mark_of(clerk, "5"), mark_of(clerk, "4")
     exchange(clerk, colleague)
@@ -373,6 +386,7 @@ def test_a_person_decides_about_each_case(clerk: Clerk, colleague: Clerk) -> Non
     assert five in stored(colleague), "a colleague's decision destroys nothing here"
 
 
+@pytest.mark.slow
 def test_a_hidden_record_reaches_no_command_and_no_colleague_until_it_is_shown_again(
     clerk: Clerk, colleague: Clerk
 ) -> None:
@@ -398,6 +412,7 @@ def test_a_hidden_record_reaches_no_command_and_no_colleague_until_it_is_shown_a
 
 
 @pytest.mark.parametrize("failing", ["_destroyed", "answer"])
+@pytest.mark.slow
 def test_a_command_says_that_news_or_proofs_did_not_arrive(clerk: Clerk, failing: str) -> None:
     def fail(*_: object) -> None:
         raise StoreError("the disk is slow")

@@ -22,6 +22,8 @@ from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest
 from tests.support.town import Town, issue_card, move
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def town(tmp_path: Path, nodes: Nodes) -> Town:

@@ -32,6 +32,7 @@ def swallowing(new_clerk: Clerk) -> Iterator[Clerk]:
         connection.close()
 
 
+@pytest.mark.slow
 def test_a_network_that_swallows_packets_is_waited_for_once(
     swallowing: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -85,6 +86,7 @@ def test_a_name_that_is_never_found_does_not_hold_up_the_end(monkeypatch: pytest
     end.set()
 
 
+@pytest.mark.slow
 def test_a_node_that_is_slow_has_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_client, "CONNECT_TIMEOUT_S", 0.2)
     [port] = free_ports(1)
