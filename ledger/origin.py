@@ -20,6 +20,9 @@ notes."""
 
 ERA_MAX = 9999
 """Largest era number. A new era begins only after a fork or a compromised key, so four digits are enough."""
+ERAS_AHEAD_MAX = 8
+"""Most eras by which a log can jump, unless a roster names the era. Nodes copy no further, and readers look
+no further. An honest agency opens eras one by one."""
 
 ORIGINS_KEPT = 4096
 """Size of the cache of `parse_origin`: a thousand agencies with four eras each. Every note names an

@@ -96,8 +96,7 @@ class Branches:
     def history(self, head: Head) -> History:
         """Return the log states that lead to ``head``: the last kept state of each era, the oldest first.
 
-        Raise `MissingData` if a branch on the way is
-               missing.
+        Raise `MissingData` if a branch on the way is missing.
         """
         history = [head]
         while head.era > 1:

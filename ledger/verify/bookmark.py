@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ledger.governance import authorization
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Governance, Revoke, encode_governance, parse_governance
-from ledger.governance.roster import Roster, members_of
+from ledger.governance.roster import Roster
 from ledger.log.state import ChainState
 from ledger.origin import Origin, Place
 from ledger.tlog.merkle import CompactRange
@@ -53,11 +53,6 @@ def state_at(bookmark: Bookmark, rosters: Sequence[Roster]) -> ChainState:
         head=bookmark.head,
         hour=bookmark.hour,
     )
-
-
-def is_era_ended(origin: Origin, rosters: Sequence[Roster]) -> bool:
-    """Return whether a roster has ended this era, so that new leaves might not belong to the log."""
-    return any(origin.era < end.next_era for end in members_of(rosters)[origin.agency].final_heads.values())
 
 
 def _records_in_force(authority: Authority) -> Iterator[tuple[Place, bytes, Governance]]:

@@ -55,9 +55,9 @@ def counts_of(state: ChainState, entries: int) -> LogCounts:
 def audited_counts(audit: Audit) -> dict[str, LogCounts]:
     """Return the counts of each agency that has a valid log."""
     return {
-        agency.agency: counts_of(agency.log.state, sum(size for _, size in agency.counted()))
+        agency.agency: counts_of(agency.standing.state, sum(size for _, size in agency.counted()))
         for agency in audit.agencies
-        if agency.log is not None
+        if agency.standing.state is not None
     }
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 from ledger.crypto import VerifyMany, verify_many
 from ledger.errors import Malformed, Violation
+from ledger.forks.standing import RosterLimits
 from ledger.governance.authorization import SignedCard
 from ledger.governance.roster import (
     Roster,
@@ -107,11 +108,14 @@ def audit(
         agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
-    problems += outdated_logs(agencies, cards, witnesses)
+    outdated, hints = outdated_logs(agencies, cards, witnesses)
+    problems += outdated
+    warnings += hints
     warnings += _unread_warnings(names, rosters, agencies)
     found = report.with_rosters(_report(ledger_id, agencies, problems, warnings), rosters)
     completed = frozenset(() if violations else _completed_checks(agencies))
-    return Audit(replace(found, completed=completed), rosters, agencies)
+    found = replace(found, completed=completed, rests_on="quorum" if "certified" in completed else "owner")
+    return Audit(found, rosters, agencies)
 
 
 def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:
@@ -120,7 +124,7 @@ def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:
     if not all(agency.is_whole for agency in agencies):
         return
     yield from ("entries", "files", "forks")
-    if all(agency.log and agency.log.certified.size >= agency.log.end for agency in agencies):
+    if all(agency.is_certified for agency in agencies):
         yield "certified"
 
 
@@ -137,6 +141,8 @@ def _report(
         bodies=report.count_bodies(held=public, withheld=private),
         problems=tuple(problems),
         warnings=tuple(warnings),
+        repairs=tuple(repair for agency in agencies for repair in agency.repairs()),
+        voted_away=tuple(state for agency in agencies for state in agency.voted_away()),
         false_cosignatures=tuple(
             sorted(file for agency in agencies for log in agency.logs for file in log.false_cosignatures)
         ),
@@ -176,7 +182,7 @@ def open_agencies(
             source=source,
             empty=open_log(ledger_id, Origin(rosters[0].ledger, agency), by_hash),
             rosters=rosters,
-            membership=membership,
+            limits=RosterLimits(rosters, membership),
             check_signatures=check_signatures,
             progress=progress,
             judge_ahead=judge_ahead,

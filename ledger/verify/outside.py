@@ -39,7 +39,7 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
             "log.unwitnessed",
             Sentence("the witness policy file names {agency}, which is in no version of the roster", name),
         )
-    demanded = named or {name for name, agency in agencies.items() if not agency.is_dropped}
+    demanded = named or {name for name, agency in agencies.items() if not agency.limits.is_dropped}
     problems, warnings = list(report.problems), list(report.warnings)
     witnesses = {}
     for name, agency in agencies.items():

@@ -15,7 +15,7 @@ from ledger.errors import VerificationError
 from ledger.governance.authorization import PlacedCard, SignedCard
 from ledger.governance.quorum import counting_cards, is_certified, transition_of, witness_verifier
 from ledger.log.state import ChainState
-from ledger.origin import parse_origin
+from ledger.origin import Origin, parse_origin
 from ledger.tlog.checkpoint import Checkpoint, open_checkpoint, parse_checkpoint
 from ledger.tlog.cosignature import check_cosignature, cosignature_time
 from ledger.tlog.merkle import root_at
@@ -69,10 +69,19 @@ class Certification:
     """The stored cosignatures on the checkpoints of all logs."""
 
     def __init__(
-        self, database: Database, store: LogStore, logs: StoredLogs, states: Callable[[], States]
+        self,
+        database: Database,
+        store: LogStore,
+        logs: StoredLogs,
+        states: Callable[[], States],
+        on_certified: Callable[[Origin, str], None],
     ) -> None:
-        """Use these stores. ``states`` returns the state of the main branch of each stored log."""
+        """Use these stores. ``states`` returns the state of the main branch of each stored log.
+
+        ``on_certified`` is called with the log and the branch of each newly certified checkpoint.
+        """
         self.states = states
+        self._on_certified = on_certified
         self._logs = logs
         self._database = database
         self._store = store
@@ -287,6 +296,7 @@ class Certification:
             return
         version = transition_of(whole, state.authority)
         self._store.put_certified(origin, raw, checkpoint.size, checkpoint.root, branch)
+        self._on_certified(state.origin, branch)
         if version is not None and version not in transitions:
             self._store.put_transition(origin, version, raw, branch)
             self._certify_newest(origin, branch)

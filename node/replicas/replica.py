@@ -23,7 +23,7 @@ from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
 from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
-from ledger.origin import Origin
+from ledger.origin import ERAS_AHEAD_MAX, Origin
 from ledger.tlog.checkpoint import Checkpoint, open_checkpoint
 from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
 from ledger.tlog.note import NoteVerifier, keep_lines
@@ -33,7 +33,7 @@ from ledger.verify.fast_path import Judge, extend_plain, split
 from node.directory.rosters import with_rosters
 from node.replicas.certification import check_history, log_key
 from node.store.database import Database
-from node.store.log_state import BranchPrefix, StoredLogs, is_era_cut_off, stored_leaf
+from node.store.log_state import BranchPrefix, StoredLogs, stored_leaf
 from node.store.logs import MAIN, LogStore, StoredLeaf
 from pledger.base.workers import judge_soon
 from pledger.protocol.messages import Procedure
@@ -335,12 +335,22 @@ def _plain_leaves(
         yield StoredLeaf(index, raw, hash_, entry_id)
 
 
-ERAS_AHEAD_MAX = 8
-"""Largest difference between an era that another node names and the newest stored era. An honest agency opens
-eras one by one."""
 ERAS_MAX = 50
 """Most eras of one agency that are copied, not counting eras that a roster version has cut off. An honest
 agency opens an era only in an emergency, and each era slows down every lookup in the log."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _CurrentLog:
+    """What the event loop needs of an agency's standing, because it cannot ask the database."""
+
+    replica: Replica
+    """The copy that ends where the log ends."""
+    void: frozenset[Origin]
+    """The stored eras whose main branch is void."""
+    named_era: int
+    """The era in which a roster lets the log continue; 1 if none has ended it."""
+    lacks_final_head: bool
 
 
 class ReplicaIndex:
@@ -356,7 +366,7 @@ class ReplicaIndex:
         """The copies by name of the origin, in the order in which they were added."""
         self._eras: dict[str, list[Origin]] = {}
         """The copied eras of each agency, oldest first."""
-        self._cut_off: frozenset[Origin] = frozenset()
+        self._current: dict[str, _CurrentLog] = {}
 
     def load(self, agency: str, *, own: Origin | None = None) -> None:
         """Open a copy for each stored era (part between repairs) of an agency's log, and always for era 1.
@@ -368,6 +378,7 @@ class ReplicaIndex:
         for origin in eras if eras[:1] == [first] else [first, *eras]:
             if self.of(origin) is None and origin != own:
                 self.register(self.branch(origin))
+        self.follow_standing(agency)
 
     def of(self, origin: Origin) -> Replica | None:
         """Return the local copy of the log with this agency and era, or None if there is none."""
@@ -386,22 +397,47 @@ class ReplicaIndex:
         return {name: replica.state for name, replica in self._replicas.items()}
 
     def newest(self, agency: str) -> Replica:
-        """Return the copy of an agency's current log: its newest era that no roster version has cut off."""
-        replicas = self.of_agency(agency)[::-1]
-        return next((replica for replica in replicas if replica.origin not in self._cut_off), replicas[-1])
+        """Return the copy that ends where an agency's log ends. The keys and rights in its state hold."""
+        return self._current[agency].replica
 
-    def note_cut_off(self, rosters: Sequence[Roster]) -> None:
-        """Note which copied logs no longer count, because a roster version ends the agency's log earlier."""
-        ended = {name for roster in rosters for name in roster.final_heads}
-        eras = (origin for name in ended for origin in self._eras.get(name, ()))
-        self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
+    def lacks_final_head(self, agency: str) -> bool:
+        """Return whether a roster ends an agency's log at a state that is not stored yet."""
+        return agency in self._current and self._current[agency].lacks_final_head
+
+    def follow_standing(self, agency: str) -> None:
+        """Ask again which history is an agency's log, after a new era, branch, certificate or roster."""
+        standing = self._logs.standing(agency)
+        origin = Origin(self._ledger, agency, standing.end.era)
+        replica = self.of(origin)
+        is_main = standing.log is None or (standing.log.reader.name == MAIN and not standing.is_at_final_head)
+        if replica is None or not is_main:
+            replica = Replica(self._database, self._store, standing.state or self._logs.empty(origin))
+        end = standing.limits.end
+        self._current[agency] = _CurrentLog(
+            replica=replica,
+            void=frozenset(filter(self._logs.is_void, self._logs.eras(agency))),
+            named_era=1 if end is None else end.next_era,
+            lacks_final_head=standing.lacks_final_head,
+        )
+
+    def note_change(self, origin: Origin, branch: str = MAIN) -> None:
+        """Follow new leaves or a new certificate of a branch. On the log itself they change no standing."""
+        current = self._current[origin.agency]
+        if branch != MAIN or self.of(origin) not in (None, current.replica) or current.lacks_final_head:
+            self.follow_standing(origin.agency)
 
     def is_within_era_limits(self, origin: Origin) -> bool:
-        """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`."""
-        eras = self._eras.get(origin.agency, [])
-        newest = eras[-1].era if eras else 1
-        is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
-        return is_room and origin.era <= newest + ERAS_AHEAD_MAX
+        """Return whether a new era may be fetched without exceeding `ERAS_MAX` or `ERAS_AHEAD_MAX`.
+
+        A vote that replaces the root key makes new room, or a thief could use it all up.
+        """
+        current = self._current[origin.agency]
+        stored = self._eras.get(origin.agency, [])
+        is_voted_on = origin.era < current.named_era
+        alike = [era for era in stored if (era.era < current.named_era) == is_voted_on]
+        is_room = len(set(alike) - current.void) < ERAS_MAX or (is_voted_on and current.lacks_final_head)
+        below = (era for era in (1, current.named_era, *(era.era for era in stored)) if era <= origin.era)
+        return is_room and origin.era <= max(below, default=0) + ERAS_AHEAD_MAX
 
     def branch(self, origin: Origin, name: str = MAIN) -> Replica:
         """Return a `Replica` that continues a stored branch of a log; it is empty for a new log."""
@@ -451,20 +487,17 @@ class ReplicaIndex:
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
         return Replica(self._database, self._store, state, before=before)
 
-    def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Replica:
+    def begin_within_bounds(self, origin: Origin, opening: bytes) -> Replica:
         """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
         Raise `VerificationError` if a roster version has cut off this era, and the agency already has
         `ERAS_MAX` such eras.
         """
         replica = self.begin(origin, opening)
-        excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
-        if excluded >= ERAS_MAX:
-            opened, _ = extend(replica.state, [opening], replica.is_in_earlier_era)
-            if is_era_cut_off(origin, opened.authority.roster, rosters):
-                raise VerificationError(
-                    "{origin}: this era is invalid, because a roster version ends the log before it", origin
-                )
+        if len(self._current[origin.agency].void) >= ERAS_MAX and self._logs.is_void(origin, opening):
+            raise VerificationError(
+                "{origin}: this era is invalid, because a roster version ends the log before it", origin
+            )
         return replica
 
     def register(self, replica: Replica) -> None:

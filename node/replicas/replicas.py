@@ -16,7 +16,7 @@ from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
 from node.directory.config import Config
-from node.directory.rosters import Rosters, SignedRoster, ended_size
+from node.directory.rosters import Rosters, SignedRoster
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
 from node.replicas.certification import Certification
@@ -44,7 +44,7 @@ class Replicas:
         """Copy of the own log, fetched back from the others after the own log has stopped."""
         self.index = ReplicaIndex(database, store, stored, self._config.ledger)
         self.forks = Forks(database, store, stored, self.index, lambda: rosters, self._stop_if_forked)
-        self.certification = Certification(database, store, stored, self.states)
+        self.certification = Certification(database, store, stored, self.states, self.index.note_change)
         self.index.load(self._config.agency, own=own.origin)
         self._open_replicas()
         self.forks.load()
@@ -78,7 +78,6 @@ class Replicas:
         agencies.pop(self._config.agency, None)
         for name in agencies:
             self.index.load(name)
-        self.index.note_cut_off(self._rosters)
         self.newest: Mapping[str, Replica] = NewestReplicas(agencies, self.index)
         """The copy of the newest era of each agency except this agency."""
 
@@ -117,11 +116,7 @@ class Replicas:
         agency that has left is copied up to the end.
         """
         if origin != self._own.origin:
-            replica = self.index.of(origin)
-            is_wanted = origin.agency in self._rosters[-1].agencies or (
-                replica is not None and replica.state.size < ended_size(self._rosters, origin)
-            )
-            return replica if is_wanted else None
+            return self.index.of(origin) if self._is_copied(origin.agency) else None
         if self._own_replica is None and self._own.gate.stopped is not None:
             self._own_replica = Replica(
                 self._stores.database,
@@ -132,20 +127,24 @@ class Replicas:
             self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
 
+    def _is_copied(self, agency: str) -> bool:
+        """Return whether new leaves of an agency are wanted: it is a member, or its final head is missing."""
+        return agency in self._rosters[-1].agencies or self.index.lacks_final_head(agency)
+
     def is_missing(self, origin: Origin) -> bool:
         """Return whether a repaired log is not copied here yet, and should be fetched.
 
-        Only agencies in the newest roster count. The number of eras for each agency is limited.
+        The number of eras for each agency is limited.
         """
         is_own = origin.agency == self._config.agency
-        if origin.agency not in self._rosters[-1].agencies or (is_own and origin.era <= self._own.origin.era):
+        if not self._is_copied(origin.agency) or (is_own and origin.era <= self._own.origin.era):
             return False
         return self.index.of(origin) is None and self.index.is_within_era_limits(origin)
 
     def begin_replica(self, origin: Origin, opening: bytes) -> Replica:
         """Return the copy of a repaired log, given its first leaf ``opening``; see `ReplicaIndex.begin`."""
         replica = self.index.of(origin)
-        return replica or self.index.begin_within_bounds(origin, opening, self._rosters)
+        return replica or self.index.begin_within_bounds(origin, opening)
 
     def append_leaves(
         self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Replica | None = None
@@ -171,10 +170,10 @@ class Replicas:
             self._own.note_fetched_back(replica.state.size)
         if new and replica is begun:
             self.index.register(replica)
-            self.index.note_cut_off(self._rosters)
             self._stop_if_forked(origin)
         self.clear_pull_error(origin)
         if new:
+            self.index.note_change(origin)
             self.later_format -= {origin.agency}
             if self.forks.evidence.unexplained(str(origin)):
                 self.forks.after_new_leaves(origin)
@@ -215,6 +214,7 @@ class Replicas:
         self.index.use_rosters(self._rosters)
         if self._own_replica is not None:
             self._own_replica.use_rosters(self._rosters)
+        self.index.follow_standing(self._config.agency)
         self._open_replicas()
         return roster
 
@@ -274,9 +274,7 @@ class Replicas:
         if origin.era <= self._own.origin.era:
             cause = Cause.FORKED if self.forks.is_forked(self._own.origin) else Cause.RESTORED
             self._own.gate.stop(cause, self.forks.reason_to_stop(self._own.origin))
-        elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_cut_off(
-            origin, self._rosters
-        ):
+        elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_void(origin):
             reason = f"a later era of this log exists ({origin}): this database was restored or rebuilt"
             self._own.gate.stop(Cause.RESTORED, reason)
 

@@ -122,7 +122,7 @@ def render_report(
 
 
 def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
-    history = agency.history(log)
+    history = agency.counted()
     growth, before = [], 0
     for branch, size in history:
         growth += [(branch.origin.era, day, before + count) for day, count in _days(branch, size)]
@@ -160,7 +160,7 @@ def _bars(growth: Sequence[tuple[int, int]]) -> Iterator[Bar]:
 
 def _rights(agency: AgencyVerifier, log: LogVerifier) -> Iterator[Right]:
     authority = log.state.authority
-    branches = {branch.origin.era: branch for branch, _ in agency.history(log)}
+    branches = {branch.origin.era: branch for branch, _ in agency.counted()}
 
     def day_at(place: Place) -> int:
         return next(day for day, size in branches[place.era].size_by_day.items() if size > place.index)

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from cli.terminal import output
+from ledger.errors import VerificationError
 from ledger.forks.evidence import Fork, SuspectKeys, accused_key, check_evidence, parse_evidence
 from ledger.origin import Origin
 from ledger.verify.ledger import open_agencies
@@ -49,21 +50,11 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
     with open_source(keys) as source:
         rosters = read_checked_rosters(source, ledger_id)
         agencies = open_agencies(source, ledger_id, rosters, verify_many)
-        histories = [
-            agency
-            for agency in agencies
-            if agency.agency == origin.agency and rosters[0].ledger == origin.ledger
-        ]
-        for history in histories:
-            history.run()
-        logs = [log for history in histories for log in history.logs if log.origin == origin]
-        return SuspectKeys(
-            ledger_id=ledger_id,
-            log_keys={key for log in logs for key in log.log_keys()},
-            root_keys={
-                roster.agencies[origin.agency] for roster in rosters if origin.agency in roster.agencies
-            },
-        )
+        for agency in agencies:
+            if agency.origin(origin.era) == origin:
+                agency.run()
+                return agency.standing.suspects(origin.era)
+    raise VerificationError("the log {origin} does not belong to any agency in the known rosters", origin)
 
 
 def explanation(fork: Fork) -> str:

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from ledger import codec
 from ledger.errors import Malformed, StoreError, VerificationError
+from ledger.forks.standing import limits_of
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Grant, Revoke
 from ledger.governance.roster import Roster
@@ -24,7 +25,7 @@ from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import open_checkpoint
 from ledger.tlog.merkle import HASH_BYTES
 from ledger.tlog.note import verifier_of
-from ledger.verify.bookmark import Bookmark, bookmark_of, is_era_ended, state_at
+from ledger.verify.bookmark import Bookmark, bookmark_of, state_at
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import read_file, replace_file
 from pledger.base.version import VERSION
@@ -106,7 +107,12 @@ def _check_new_leaves(
     origin, card = state.origin, state.authority.card
     with suppress(Malformed, VerificationError):  # the whole check says what is wrong
         branch, next_era = read_branch(source, origin), replace(origin, era=origin.era + 1)
-        if branch is None or card is None or is_era_ended(origin, rosters) or read_branch(source, next_era):
+        if (
+            branch is None
+            or card is None
+            or limits_of(rosters, origin.agency).has_ended(origin.era)
+            or read_branch(source, next_era)
+        ):
             return None
         open_checkpoint(branch.note, verifier_of(str(origin), card.card.log_key))
         for after, judged in branch.judge_after(state, progress):

@@ -56,7 +56,7 @@ class PublicLog:
     @property
     def has_problems(self) -> bool:
         """Whether the log breaks a rule. Leaves that a repair has dropped do not count."""
-        eras = self.agency.history(self.newest)
+        eras = self.agency.counted()
         return any((problem.index or 0) < size for log, size in eras for problem in log.problems())
 
     def broken(self) -> dict[Place, str]:
@@ -70,7 +70,7 @@ class PublicLog:
 
     def leaves(self, last: int | None = None) -> Iterator[tuple[Place, bytes]]:
         """Yield the ``last`` entries of the log with their places, or all entries if ``last`` is None."""
-        eras = self.agency.history(self.newest)
+        eras = self.agency.counted()
         skipped = 0 if last is None else max(0, sum(size for _, size in eras) - last)
         for log, size in eras:
             start = min(skipped, size)
@@ -95,7 +95,7 @@ def read_log(
             Origin(rosters[0].ledger, agency),
         )
     verifier.run()
-    newest = verifier.newest()
+    newest = verifier.log
     if newest is None:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
         if broken[0].code == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
