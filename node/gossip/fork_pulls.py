@@ -9,23 +9,23 @@ evidence is false, the error counts against the node that sent the piece.
 from __future__ import annotations
 
 import sys
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from ledger.crypto import VerifyMany
-from ledger.errors import Refused, VerificationError
+from ledger.errors import LedgerError, Refused, StoreError, VerificationError
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.state import ChainState
 from ledger.origin import Origin
 from node.replicas.forks import ForkPoint
-from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull
+from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
 from node.turns import RunInDbThread
 from pledger.base.workers import verify_many
-from pledger.protocol.messages import Procedure
+from pledger.protocol.messages import Procedure, Unreachable
 from pledger.protocol.procedures import (
     FetchedTiles,
     MissingTile,
@@ -67,6 +67,9 @@ class ForkPulls:
             await self._fetch_cosignatures(ask, origin, branch, note)
             return False
         opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
+        if opening is not None and await self._replace_void(ask, origin, branch, opening):
+            await self._fetch_cosignatures(ask, origin, branch, note)
+            return True
         fork_point: ForkPoint | None
         try:
             if opening is not None:
@@ -92,23 +95,42 @@ class ForkPulls:
         checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
         checkpoint.
         """
-        count = 0
-        for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
-            count += await self._run_in_db_thread(self._replicas.forks.add_evidence, raw)
-        for raw in await ask(lambda: fetch_pieces(origin, "unexplained")):
-            if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
-                raise VerificationError(
-                    "the other node reported a conflicting checkpoint of {origin} that is not signed by "
-                    "that log's key",
-                    origin,
-                )
-            count += await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
-        for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
-            count += await self.fetch_branch(ask, origin, name)
+        evidence = await ask(lambda: fetch_pieces(origin, "evidence"))
+        unexplained = await ask(lambda: fetch_pieces(origin, "unexplained"))
+        branches = await ask(lambda: fetch_branches(origin)) if names is None else names
+        count = await _try_all(
+            [
+                *(
+                    partial(self._run_in_db_thread, self._replicas.forks.add_evidence, raw)
+                    for raw in evidence
+                ),
+                *(partial(self._add_unexplained, origin, raw) for raw in unexplained),
+                *(partial(self.fetch_branch, ask, origin, name) for name in branches),
+            ]
+        )
         if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
             with suppress(VerificationError):  # the cosigned branch is not stored here
                 await self._run_in_db_thread(self._replicas.add_cosigned, origin, [cosigned])
         return count > 0
+
+    async def _add_unexplained(self, origin: Origin, raw: bytes) -> bool:
+        if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
+            raise VerificationError(
+                "the other node reported a conflicting checkpoint of {origin} that is not signed by "
+                "that log's key",
+                origin,
+            )
+        return await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
+
+    async def _replace_void(self, ask: Ask, origin: Origin, branch: str, opening: bytes) -> bool:
+        """Make a branch the main branch if it counts, and the stored one is void; return whether it did."""
+        begun = await self._run_in_db_thread(self._replicas.begin_replacement, origin, opening)
+        if begun is None:
+            return False
+        pulled = await ask(partial(pull, begun.state, 0, branch=branch))
+        if pulled is not None:
+            await self._run_in_db_thread(self._replicas.replace_void, origin, pulled, verify_many)
+        return True
 
     async def _find_fork_point(
         self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
@@ -186,11 +208,27 @@ class ForkPulls:
 
         They matter because a new era continues the branch with most of them.
         """
-        path = format_tree_path(LogPath(origin.agency, origin.era, branch, "checkpoint.certified"))
-        certified = await ask(lambda: fetch_file(path))
-        await self._run_in_db_thread(
-            self._replicas.add_cosigned, origin, [note, *([certified] if certified else [])]
-        )
+        versions = await self._run_in_db_thread(self._replicas.certification.later_versions, note)
+        certified = await ask(lambda: pull_certified(origin, versions, branch))
+        await self._run_in_db_thread(self._replicas.add_cosigned, origin, [*certified, note])
+
+
+async def _try_all(steps: Iterable[Callable[[], Awaitable[bool]]]) -> int:
+    """Run all steps and return how many brought news, or raise the first refusal after the last step.
+
+    A piece of evidence may be signed with the key of a branch that comes later, or that finds no room.
+    """
+    count, refusals = 0, list[LedgerError]()
+    for step in steps:
+        try:
+            count += await step()
+        except (Unreachable, StoreError):
+            raise
+        except LedgerError as error:
+            refusals.append(error)
+    if refusals:
+        raise refusals[0]
+    return count
 
 
 async def pull_to_end(

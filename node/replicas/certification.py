@@ -130,12 +130,15 @@ class Certification:
         state = self.states().get(checkpoint.origin)
         if state is None or checkpoint.size == 0 or checkpoint.extensions:
             return False
-        branch = self._branch_of(checkpoint)
-        if branch is None:
-            if checkpoint.size <= state.size and (key := log_key(state)):
-                open_checkpoint(raw, key)  # without the log's signature another root is no fork
-                self.check_root(checkpoint)
-            return False
+        branches = list(self._logs.holders(state.origin, checkpoint.size, checkpoint.root))
+        if not branches and checkpoint.size <= state.size and (key := log_key(state)):
+            open_checkpoint(raw, key)  # without the log's signature another root is no fork
+            self.check_root(checkpoint)
+        return sum(self._add_to_branch(raw, note, branch) for branch in branches) > 0
+
+    def _add_to_branch(self, raw: bytes, note: Note, branch: str) -> bool:
+        """Do the work of `add_cosigned` for one branch. Each side of a fork needs the common transitions."""
+        checkpoint = parse_checkpoint(note.text)
         state = self._state(checkpoint.origin, branch)
         key = log_key(state)
         if key is None:
@@ -200,7 +203,7 @@ class Certification:
         checkpoint, cards = parse_checkpoint(text), self.cards()
         state = state or self.states()[checkpoint.origin]
         authority = state.authority.adopted_at(checkpoint.size)
-        basis = len(authority.adopts), authority.card
+        basis = [placed.adopt for placed in authority.adopts[-1:]], len(authority.adopts), authority.card
         cached = self._verifiers.get(checkpoint.origin)
         if cached is None or cached[0] is not cards or cached[1] != basis:
             cached = cards, basis, self._find_verifiers(Note(text=text, lines=()), state, cards)
@@ -231,8 +234,14 @@ class Certification:
         size = parse_checkpoint(parse_note(newest).text).size if newest else 0
         return missing if missing or self._store.certified_size(origin) < size else None
 
-    def _branch_of(self, checkpoint: Checkpoint) -> str | None:
-        return self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
+    def later_versions(self, raw: bytes) -> list[int]:
+        """Return the roster versions that need a transition below a checkpoint of any stored branch."""
+        checkpoint = parse_checkpoint(parse_note(raw).text)
+        branch = self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
+        if branch is None:
+            return []
+        terms = self._state(checkpoint.origin, branch).authority.adopted_at(checkpoint.size).terms()
+        return sorted(term.roster.version for term in terms)[1:]
 
     def _state(self, origin: str, branch: str) -> ChainState:
         main = self.states()[origin]

@@ -56,7 +56,9 @@ class PublishedFiles:
         """Publish the newest checkpoint of a log; return whether the published checkpoint changed."""
         note = self._store.newest_checkpoint(str(origin))
         shown = self._published.get(str(origin))
-        if note is None or (shown is not None and shown[0] == note):
+        if note is None:  # a void branch may have been set aside for leaves that have no checkpoint yet
+            return self._published.pop(str(origin), None) is not None
+        if shown is not None and shown[0] == note:
             return False
         self._published[str(origin)] = note, parse_checkpoint(parse_note(note).text)
         self.changes += 1

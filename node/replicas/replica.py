@@ -19,6 +19,7 @@ from itertools import islice, zip_longest
 
 from ledger.crypto import VerifyMany
 from ledger.errors import Malformed, MissingData, Refused, VerificationError
+from ledger.forks.branches import START
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
@@ -116,7 +117,7 @@ def fetch_opening(origin: Origin, branch: str = MAIN) -> Procedure[bytes | None]
     return leaves[0]
 
 
-def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[bytes]]:
+def pull_certified(origin: Origin, versions: Sequence[int], branch: str = MAIN) -> Procedure[list[bytes]]:
     """Fetch a log's checkpoints with a quorum: the first under each roster version, then the newest.
 
     ``versions`` are the roster versions to ask for. Missing checkpoints are left out, and nothing is checked.
@@ -125,7 +126,7 @@ def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[by
     files = [*map(transition_file, versions), "checkpoint.certified"]
     notes = []
     for file in files:
-        path = format_tree_path(LogPath(origin.agency, origin.era, MAIN, file))
+        path = format_tree_path(LogPath(origin.agency, origin.era, branch, file))
         notes.append((yield from fetch_file(path)))
     return [note for note in notes if note is not None]
 
@@ -313,10 +314,10 @@ class Replica:
 
     def _has_entry(self, entry_id: bytes) -> bool:
         """Return whether an entry is already in this branch, or in the log from before its last repair."""
-        return (
-            self.is_in_earlier_era(entry_id)
-            or self._store.find_entry(str(self.origin), entry_id, self.branch) is not None
-        )
+        if self.is_in_earlier_era(entry_id):
+            return True
+        index = self._store.find_entry(str(self.origin), entry_id, self.branch)
+        return index is not None and index < self.state.size  # an empty copy may replace a void branch
 
 
 def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
@@ -373,6 +374,9 @@ class ReplicaIndex:
 
         ``own`` is the era in which this node itself writes: it needs no copy.
         """
+        if own is not None and self.of(own) is not None:  # the copy of a void era of that number
+            del self._replicas[str(own)]
+            self._eras[agency].remove(own)
         eras = self._logs.eras(agency)
         first = Origin(self._ledger, agency)
         for origin in eras if eras[:1] == [first] else [first, *eras]:
@@ -484,6 +488,10 @@ class ReplicaIndex:
                 "the first entry of {origin} does not state which part of the old log is kept", origin
             )
         state = self._logs.open_era(origin, reconcile.kept)
+        if reconcile.kept != START and self._logs.branches(origin.agency).holding(reconcile.kept) is None:
+            # No dossier shows leaves beyond a checkpoint, so none could verify this era.
+            kept_era = replace(origin, era=reconcile.kept.era)
+            raise MissingData("the newest entries of {origin} are still being downloaded", kept_era)
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
         return Replica(self._database, self._store, state, before=before)
 
@@ -501,11 +509,11 @@ class ReplicaIndex:
         return replica
 
     def register(self, replica: Replica) -> None:
-        """Register the copy of a log, unless a copy of that log is registered already."""
+        """Register the copy of a log's main branch."""
         origin = replica.origin
         if self.of(origin) is None:
-            self._replicas[str(origin)] = replica
             insort(self._eras.setdefault(origin.agency, []), origin)
+        self._replicas[str(origin)] = replica
 
     def use_rosters(self, rosters: Sequence[Roster]) -> None:
         """Judge leaves by these roster versions from now on."""

@@ -43,7 +43,7 @@ class Replicas:
         self._own_replica: Replica | None = None
         """Copy of the own log, fetched back from the others after the own log has stopped."""
         self.index = ReplicaIndex(database, store, stored, self._config.ledger)
-        self.forks = Forks(database, store, stored, self.index, lambda: rosters, self._stop_if_forked)
+        self.forks = Forks(database, store, stored, self.index, self._stop_if_forked)
         self.certification = Certification(database, store, stored, self.states, self.index.note_change)
         self.index.load(self._config.agency, own=own.origin)
         self._open_replicas()
@@ -66,6 +66,7 @@ class Replicas:
         """Treat the own era ``before`` as a copy from now on, and publish the era that follows it."""
         self._own_replica = None
         self.index.load(self._config.agency, own=self._own.origin)
+        self.forks.after_new_leaves(self._own.origin)
         self.published.publish(before)
         self.publish()
 
@@ -104,6 +105,15 @@ class Replicas:
         newest = sorted((origin for origin, state in states if state and state.origin == origin), key=str)
         return {origin: pieces[0] for origin in newest if (pieces := evidence.pieces(str(origin)))}
 
+    def forked_logs(self) -> set[Origin]:
+        """Return the eras with a proven fork that nobody has closed, with or without evidence."""
+        repaired = {origin.agency for origin in self.logs() if origin.era > 1}
+        accused = {parse_origin(name).agency for name in self.forks.evidence.origins()}
+        ledger = self._config.ledger
+        return {
+            Origin(ledger, name, era) for name in repaired | accused for era in self.forks.open_eras(name)
+        }
+
     def states(self) -> dict[str, ChainState]:
         """Return each stored log's current state (size, root, who may write) by name, the own log first."""
         own = self._own_replica.state if self._own_replica else self._own.sequencer.state
@@ -113,10 +123,10 @@ class Replicas:
         """Return the copy that a pull of this log fills, or None if the log is not copied.
 
         The node copies the own log only if this node can never write in the present era again. The log of an
-        agency that has left is copied up to the end.
+        agency that has left is still copied from the members, who may have pinned a card beyond its end.
         """
         if origin != self._own.origin:
-            return self.index.of(origin) if self._is_copied(origin.agency) else None
+            return self.index.of(origin)
         if self._own_replica is None and self._own.gate.stopped is not None:
             self._own_replica = Replica(
                 self._stores.database,
@@ -127,8 +137,8 @@ class Replicas:
             self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
 
-    def _is_copied(self, agency: str) -> bool:
-        """Return whether new leaves of an agency are wanted: it is a member, or its final head is missing."""
+    def is_source(self, agency: str) -> bool:
+        """Return whether to take leaves from an agency. One that has left only supplies its final head."""
         return agency in self._rosters[-1].agencies or self.index.lacks_final_head(agency)
 
     def is_missing(self, origin: Origin) -> bool:
@@ -136,8 +146,8 @@ class Replicas:
 
         The number of eras for each agency is limited.
         """
-        is_own = origin.agency == self._config.agency
-        if not self._is_copied(origin.agency) or (is_own and origin.era <= self._own.origin.era):
+        is_own_later = origin.agency == self._config.agency and origin.era > self._own.origin.era
+        if origin.agency not in self.newest and not is_own_later:
             return False
         return self.index.of(origin) is None and self.index.is_within_era_limits(origin)
 
@@ -180,6 +190,25 @@ class Replicas:
             self.published.publish(origin)
         return new
 
+    def begin_replacement(self, origin: Origin, opening: bytes) -> Replica | None:
+        """Return an empty copy for ``opening`` if it takes the place of a void main branch, else None."""
+        is_replaced = origin != self._own.origin and self._stores.histories.is_replaced_by(origin, opening)
+        return self.index.begin(origin, opening) if is_replaced else None
+
+    def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> bool:
+        """Set a void main branch aside, and store the first leaves of the era that counts in its place.
+
+        Return False if another pull has done so. Raise the same errors as `Replica.append_leaves`.
+        """
+        replica = self.begin_replacement(origin, pulled.leaves[0])
+        if replica is None:
+            return False
+        replica.append_leaves(pulled, check_signatures, lambda: self._stores.leaves.set_aside(str(origin)))
+        self.index.register(replica)
+        self.forks.after_new_leaves(origin)
+        self.published.publish(origin)
+        return True
+
     def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
         """Store the cosignatures on checkpoints of a stored log.
 
@@ -216,6 +245,7 @@ class Replicas:
             self._own_replica.use_rosters(self._rosters)
         self.index.follow_standing(self._config.agency)
         self._open_replicas()
+        self.forks.forget_void()
         return roster
 
     def note_pull_error(self, origin: Origin, source: str, error: LedgerError) -> None:

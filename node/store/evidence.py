@@ -71,12 +71,16 @@ class EvidenceStore:
             return False
         kept = {piece.evidence for piece in kept_evidence([*map(_parsed, stored), fork])}
         for piece in set(stored) - kept:
-            self._database.write("DELETE FROM evidence WHERE origin = ? AND piece = ?", (origin, piece))
+            self.remove(origin, piece)
         if fork.evidence in kept:
             self._database.write(
                 "INSERT INTO evidence (origin, piece) VALUES (?, ?)", (origin, fork.evidence)
             )
         return fork.evidence in kept
+
+    def remove(self, origin: str, piece: bytes) -> None:
+        """Delete a piece of evidence."""
+        self._database.write("DELETE FROM evidence WHERE origin = ? AND piece = ?", (origin, piece))
 
     def unexplained(self, origin: str) -> list[bytes]:
         """Return the stored checkpoints of a log whose leaves nobody has shown, by size and root."""
@@ -100,7 +104,7 @@ class EvidenceStore:
         return written > 0
 
     def explain(self, origin: str, size: int, root: bytes) -> None:
-        """Delete an unexplained checkpoint, because its leaves are stored now."""
+        """Delete an unexplained checkpoint, because its leaves are stored now, or its key is void."""
         self._database.write(
             "DELETE FROM unexplained WHERE origin = ? AND size = ? AND root = ?", (origin, size, root)
         )

@@ -19,7 +19,9 @@ from ledger.forks.repair import (
     opening_leaves,
     plan_opening,
 )
+from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
 from ledger.governance.events import Adopt, Card, Reconcile, Revoke
+from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState, extend, head_of, open_era, reconcile_of
 from ledger.origin import Head
@@ -87,9 +89,9 @@ def cut(log: Log, size: int | None = None) -> Log:
     return replace(log, state=state, leaves=list(leaves))
 
 
-def forked(parts: Sequence[int], shared: int = 0) -> list[Log]:
+def forked(parts: Sequence[int], shared: int = 0, world: World | None = None) -> list[Log]:
     """Return branches of the district's log: ``shared`` common entries, then ``parts[i]`` on branch i."""
-    log = World().logs["district"]
+    log = (world or World()).logs["district"]
     work(log, shared)
     branches = [cut(log) for _ in parts]
     for branch, count in zip(branches, parts, strict=True):
@@ -99,6 +101,30 @@ def forked(parts: Sequence[int], shared: int = 0) -> list[Log]:
 
 def branches_of(logs: Iterable[Log]) -> Branches:
     return Branches(map(MemoryBranch, logs))
+
+
+def standing_with(logs: Sequence[Log], certified: Sequence[Head] = ()) -> Standing[MemoryBranch]:
+    """Return the standing of these branches under their world's rosters, if these states are certified."""
+
+    def proven(log: Log) -> ProvenBranch[MemoryBranch]:
+        branch = MemoryBranch(log)
+        sizes = (head.size for head in certified if branch.root_at(head.size) == head.root)
+        return ProvenBranch(
+            reader=branch,
+            log_key=log.key(log.log_key_name).public_key,
+            opened_under=log.state.authority.adopted_at(1).adopts[-1].roster,
+            certified_size=max(sizes, default=0),
+            state_at=lambda size: cut(log, size).state,
+        )
+
+    rosters = [roster for roster, _ in logs[0].world.versions]
+    return standing_of(limits_of(rosters, logs[0].agency), [proven(log) for log in logs])
+
+
+def replace_root(log: Log, end: Head, next_era: int, root: str = "root 2") -> None:
+    """Add a roster version that ends a log, and gives its agency a new root key."""
+    roots = log.world.root_names | {log.agency: f"{log.agency} {root}"}
+    log.world.next_roster(roots, final_heads={log.agency: LogEnd(head=end, next_era=next_era)})
 
 
 def state_at(logs: Iterable[Log], head: Head) -> tuple[ChainState, frozenset[bytes]]:
