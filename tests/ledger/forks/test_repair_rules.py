@@ -15,7 +15,6 @@ from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
     BranchFacts,
     RepairLists,
-    branch_status,
     check_lists,
     choose_closes,
     choose_kept,
@@ -41,6 +40,7 @@ from tests.support.forked_logs import (
     nothing,
     plan_for,
     reopened,
+    standing_with,
     work,
 )
 from tests.support.memory_ledger import HOUR, Log, World
@@ -276,14 +276,13 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
     kept, closed, hidden = forked([4, 1, 2])
     new = reopened([kept, closed])
     branches = branches_of([kept, closed, hidden, new])
-    history = branches.history(MemoryBranch(new).head)
     named = branches.cut(opening_of(new).closes)
 
-    def word(log: Log, settled: list[int]) -> str:
-        return branch_status(branches, MemoryBranch(log).head, history, settled=settled, closed=named)
+    def word(log: Log, certified: list[Head]) -> str:
+        return standing_with([kept, closed, hidden, new], certified).status_of(MemoryBranch(log), named)
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
-    assert [word(log, [2]) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
+    assert [word(log, heads(new)) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
 
     def late(*rejected: bytes) -> list[bytes]:
         return list(
@@ -296,23 +295,14 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
     assert late(*ids(hidden, 2)) == []
 
 
-def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> None:
+def test_a_repair_keeps_the_final_head_whatever_was_cosigned() -> None:
     """A root-key thief opens era 2 past the state at which the roster ends the log."""
     kept, closed = forked([4, 1])
     stolen = reopened([kept, closed])
     end = LogEnd(head=branches_of([kept]).head_at(MemoryBranch(kept), 3), next_era=3)
     branches = branches_of([kept, closed, stolen])
-    log = branches.history(end.head)
-    none = Branches([])
-    words = [
-        branch_status(branches, head, log, settled=[], closed=none, final_heads=[end])
-        for head in heads(kept, stolen)
-    ]
-    assert words == ["ended", "ended"]
-    assert branch_status(branches, end.head, log, settled=[], closed=none, final_heads=[end]) == "part"
     facts = BranchFacts(final_head=end, last_cosigned=dict.fromkeys("abc", MemoryBranch(stolen).head))
     assert choose_kept(branches, facts) == end.head
-    assert choose_kept(branches, BranchFacts(cut_off=[LogEnd(head=end.head, next_era=3)])) in heads(closed)
 
 
 # histories

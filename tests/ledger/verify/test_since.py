@@ -117,4 +117,4 @@ def test_a_damaged_copy_is_not_blamed_on_a_rewrite() -> None:
     old = audit(MemorySource(files), ledger_id)
     new = audit(MemorySource(files | {path: b""}), ledger_id, compared=states_of(old))
     found = findings_of(compare_with_earlier(old, new))
-    assert ([problem.file for problem in found.causes], found.checks["since"]) == ([path], "not_run")
+    assert ([problem.file for problem in found.others], found.checks["since"]) == ([path], "not_run")
