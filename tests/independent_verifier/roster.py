@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import Any
 
 from tests.independent_verifier.formats import NAME, Bad, H, is_int, is_text, need, parse_note, signers, words
@@ -26,6 +26,23 @@ def is_title(value: Any) -> bool:
 
 def q(n: int) -> int:
     return 2 * n // 3 + 1
+
+
+def f(n: int) -> int:
+    return max(1, (n - 1) // 3)
+
+
+def only_drops(before: dict[str, Any], after: dict[str, Any]) -> bool:
+    return all(before["roots"].get(name) == root for name, root in after["roots"].items())
+
+
+def remaining(versions: list[dict[str, Any]]) -> set[str]:
+    """Return the agencies of the first of consecutive versions that remain up to the last (13.2)."""
+    names = set(versions[0]["roots"])
+    for before, after in pairwise(versions):
+        if only_drops(before, after):
+            names -= before["roots"].keys() - after["roots"].keys()
+    return names
 
 
 def parse_roster(raw: bytes) -> dict[str, Any]:

@@ -34,7 +34,8 @@ from tests.support.memory_ledger import DAY, HOUR, Files, MemorySource, World, j
 from tests.support.roster_versions import small_schema
 
 MODULES = [
-    f"tests.independent_verifier.{name}" for name in ("verifier", "formats", "roster", "log", "tree", "eras")
+    f"tests.independent_verifier.{name}"
+    for name in ("verifier", "formats", "roster", "log", "tree", "standing", "eras")
 ]
 FLIPS = 150
 

@@ -19,7 +19,7 @@ from tests.independent_verifier.formats import (
     tile_path,
 )
 from tests.independent_verifier.log import Head, LogPrefix, Writers, head_of, parse_body
-from tests.independent_verifier.roster import q
+from tests.independent_verifier.roster import only_drops, q, remaining
 
 Claim = tuple[str, int, bytes, tuple[str, Lines]]
 """Origin, size, root and note of a checkpoint."""
@@ -35,9 +35,8 @@ class BranchVerifier:
         self.state, self.start, self.era = state, state.copy(), state.era
         named = sorted(roster["version"] for roster in versions if self.agency in roster["roots"])
         self.kept = [f"certified/{version}" for version in named[1:]]
-        self.final_heads = [
-            roster["final_heads"][self.agency] for roster in versions if self.agency in roster["final_heads"]
-        ]
+        self.versions = versions
+        self.roots: dict[int, bytes] = {}
         self.problems: set[tuple[str, int | None]] = set()
         self.claim: Claim | None = None
         self.public = self.private = self.certified = 0
@@ -84,14 +83,26 @@ class BranchVerifier:
         self.state, self.start = state, state.copy()
 
     def state_at(self, size: int) -> LogPrefix:
+        if size == len(self.leaves):
+            return self.state.copy()
         state = self.start.copy()
         for raw in self.leaves[:size]:
             state.step(raw)
         return state
 
+    def head_at(self, size: int) -> Head:
+        """Return the state after some of the leaves that were read."""
+        if size not in self.roots:
+            self.roots[size] = root_of(self.state.hashes[:size])
+        return self.era, size, self.roots[size]
+
     def has(self, head: Head) -> bool:
-        held = self.state.hashes[: head[1]]
-        return self.era == head[0] and len(held) == head[1] and root_of(held) == head[2]
+        era, size, _ = head
+        return era == self.era and size <= len(self.leaves) and self.head_at(size) == head
+
+    @property
+    def has_valid_opening(self) -> bool:
+        return bool(self.found) and not self.found[0]
 
     @property
     def is_proven(self) -> bool:
@@ -99,7 +110,7 @@ class BranchVerifier:
 
     @property
     def head(self) -> Head:
-        return self.era, len(self.state.hashes), root_of(self.state.hashes)
+        return self.head_at(len(self.leaves))
 
     @property
     def card(self) -> Any:
@@ -191,18 +202,13 @@ class BranchVerifier:
         if self.era > 1 and self.state.opening and size < 1 + self.state.announced:
             self.problems.add(("checkpoint.moved", None))
         if size <= len(self.state.hashes) and size <= self.claim[1]:
-            if root_of(self.state.hashes[:size]) != root:
+            if not self.has((self.era, size, root)):
                 self.problems.add(("checkpoint.root", None))
             else:
                 self.good.append((note, size))
                 self.is_signed = self.is_signed or name == "checkpoint"
         elif whole:
             self.problems.add(("log.missing", None))
-
-    @property
-    def end(self) -> int:
-        final_heads = [end["size"] for end in self.final_heads if end["era"] == self.era]
-        return min([self.claim[1] if self.claim else 0, *final_heads])
 
     def certify(self, cards: dict[bytes, dict[str, Any]], done: dict[int, int]) -> None:
         """``done``: versions whose transition the eras before hold."""
@@ -211,19 +217,16 @@ class BranchVerifier:
         for note, size in sorted(self.good, key=lambda one: one[1]):
             if size <= held and self._is_certified(note, size, cards, self.done):
                 self.certified = size
-        self.certified = min(self.certified, self.end)
 
     def _is_certified(self, note: tuple[str, Lines], size: int, cards: Any, done: dict[int, int]) -> bool:
         """Section 13.3; ``done`` maps versions to the size of their first certified note."""
         last = {adopt["version"]: (adopt, roster) for adopt, place, roster in self.whos[size].adopts}
         versions = sorted(last)
-        is_opened = self.era == 1 or self.state.opening is not None
-        if not versions or not is_opened or len(last[versions[-1]][1]["roots"]) == 1:
+        if not versions or not self.has_valid_opening or len(last[versions[-1]][1]["roots"]) == 1:
             return False
         needed, j = [versions[-1]], len(versions) - 1
         while j > 0 and versions[j] not in done:
-            before, after = last[versions[j - 1]][1]["roots"], last[versions[j]][1]["roots"]
-            if any(before.get(name) != root for name, root in after.items()):
+            if not only_drops(last[versions[j - 1]][1], last[versions[j]][1]):
                 needed.append(versions[j - 1])
             j -= 1
         terms = [last[version] for version in reversed(versions)]
@@ -233,12 +236,16 @@ class BranchVerifier:
         return good
 
     def _agrees(self, note: tuple[str, Lines], size: int, roster: Any, terms: Any, cards: Any) -> bool:
-        keys = set()
+        keys = {}
         for name in roster["roots"]:
             key = self._witness_key(name, size, terms, cards)
             if key and has_cosigned(note, f"{self.origin.split('/')[0]}/{name}/witness", key):
-                keys.add(key)
-        return len(keys) >= q(len(roster["roots"]))
+                keys[name] = key
+        if len(set(keys.values())) >= q(len(roster["roots"])):
+            return True
+        _, newest = terms[0]
+        names = remaining(self.versions[roster["version"] - 1 : newest["version"]])
+        return len({keys[name] for name in names if name in keys}) >= q(len(names))
 
     def _witness_key(self, name: str, size: int, terms: Any, cards: Any) -> bytes | None:
         """Section 13.2."""

@@ -19,6 +19,7 @@ from tests.independent_verifier.formats import (
     is_bytes,
     is_int,
     is_text,
+    key_id,
     need,
     parse_checkpoint,
     signers,
@@ -27,8 +28,8 @@ from tests.independent_verifier.formats import (
     verifies,
     words,
 )
-from tests.independent_verifier.log import DOMAIN, parse_leaf
-from tests.independent_verifier.roster import check_chain, check_quorum, parse_roster, signed_by
+from tests.independent_verifier.log import DOMAIN, Writers, parse_leaf
+from tests.independent_verifier.roster import check_chain, check_quorum, f, parse_roster, signed_by
 from tests.independent_verifier.tree import BranchVerifier
 
 UNDECIDED = words(
@@ -114,28 +115,47 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
             fault = "owner" if code in OWNERS and is_signed else "bundle"
             problems.append((code, log, index, fault))  # type: ignore[arg-type]
     problems += [("log.missing", origin, None, "bundle") for origin in outdated(agents, versions, cards)]  # type: ignore[misc]
-    return report(problems, [log for agent in agents for log in agent.lines()])
+    return report(problems, agents)
 
 
 def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards: Any) -> set[str]:
     """Return the origins of the logs that are out of date."""
     logs = {
-        agent.agency: agent.log for agent in agents if agent.log and agent.agency in versions[-1]["roots"]
+        agent.standing.log: agent.standing
+        for agent in agents
+        if agent.standing.log and agent.agency in versions[-1]["roots"]
     }
     found = set()
-    for name, outdated_log in logs.items():
-        prefix = f"{versions[0]['ledger']}/{name}/"
+    for log in logs:
+        newest = versions[-1]
+        prefix = f"{newest['ledger']}/{log.agency}/"
+        witness = f"{prefix}witness"
         keys = [card["witness_key"] for card in cards.values() if card["origin"].startswith(prefix)]
-        key_ids = {H(f"{prefix}witness\n\4".encode() + key)[:4] for key in keys}
-        for log in logs.values():
-            who = log.state.who
-            pin = who.adopt["cards"].get(name) if who.adopt else None
-            if pin and pin[1] not in cards and who.roster["roots"][name] == versions[-1]["roots"][name]:
-                found.add(outdated_log.origin)
-            lines = [line for (_, lines), _ in log.good for line in lines if line[0] == f"{prefix}witness"]
-            if any(len(signature) == 72 and key_id not in key_ids for _, key_id, signature, _ in lines):
-                found.add(outdated_log.origin)
+        key_ids = {key_id(witness, 4, key) for key in keys}
+        referring = 0
+        for branch, standing in logs.items():
+            has_pin = pins_missing_card(branch.whos[standing.end(branch)], log.agency, newest, cards)
+            if not has_pin and not has_unknown_line(branch, witness, key_ids):
+                continue
+            referring += 1
+            certified = standing.certified_size(branch)
+            is_enough = certified > 0 and pins_missing_card(branch.whos[certified], log.agency, newest, cards)
+            if is_enough or referring > f(len(newest["roots"])):
+                found.add(log.origin)
     return found
+
+
+def pins_missing_card(who: Writers, agency: str, newest: dict[str, Any], cards: Any) -> bool:
+    pin = who.adopt["cards"].get(agency) if who.adopt else None
+    return pin is not None and pin[1] not in cards and who.root(agency) == newest["roots"][agency]
+
+
+def has_unknown_line(branch: BranchVerifier, witness: str, key_ids: set[bytes]) -> bool:
+    return any(
+        name == witness and len(payload) == 72 and its_key_id not in key_ids
+        for (_, lines), _ in branch.good
+        for name, its_key_id, payload, _ in lines
+    )
 
 
 def folded(name: str) -> str:
@@ -143,21 +163,17 @@ def folded(name: str) -> str:
     return small if small.isascii() else name
 
 
-def report(problems: list[Any], logs: list[BranchVerifier]) -> dict[str, Any]:
+def report(problems: list[Any], agents: list[AgencyReading]) -> dict[str, Any]:
+    logs = [log for agent in agents for log in agent.mains()]
+    rests_on = "quorum" if all(agent.rests_on_quorum() for agent in agents) else "owner"
     undecided = all(code in UNDECIDED for code, *_ in problems)
     public, private = sum(log.public for log in logs), sum(log.private for log in logs)
     return {
         "verdict": "verified" if not problems else "incomplete" if undecided else "failed",
-        "logs": [
-            {
-                "origin": log.origin,
-                "size": log.claim[1],
-                "root": log.claim[2].hex(),
-                "certified_size": log.certified,
-            }
-            for log in logs
-            if log.claim
-        ],
+        "logs": [line for agent in agents for line in agent.lines()],
+        "rests_on": None if problems else rests_on,
+        "repairs": [repair for agent in agents for repair in agent.repairs()],
+        "voted_away": [state for agent in agents for state in agent.voted_away()],
         "entries": sum(len(log.state.hashes) for log in logs),
         "records": public + private,
         "held": public,

@@ -17,6 +17,9 @@ def facts(report: Report) -> dict[str, Any]:
     return {
         "verdict": value["verdict"],
         "logs": [{name: log[name] for name in keys} for log in value["logs"]],
+        "rests_on": value["rests_on"] if value["verdict"] == "verified" else None,
+        "repairs": value["repairs"],
+        "voted_away": value["voted_away"],
         "entries": value["entries"],
         "records": value["records"],
         "held": value["bodies"]["held"],
