@@ -1,0 +1,1 @@
+"""A model of cosigning, eras and roster changes, which Spin searches exhaustively."""
