@@ -98,7 +98,7 @@ def counterexample(folder: Path, claim: str, bounds: Bounds, *, optimize: bool) 
     options = [f"-O{int(optimize)}", "-DSAFETY", "-DNOREDUCE", f"-DMEMLIM={MEMORY_MB_MAX}"]
     run(folder, "gcc", *options, "-w", "-o", "pan", "pan.c")
     report = run(folder, "./pan", "-E", "-n", "-w22")  # -E: a run may end at a choice that blocks
-    print(*re.findall(r"\d\S* states, stored", report))
+    print(*re.findall(r"\d\S* states, stored", report))  # noqa: T201
     if "assertion violated" in report:
         assert "invalid array index" not in report, report
         return run(folder, "./pan", "-S").partition("spin: trail ends")[0]
@@ -118,4 +118,4 @@ def test_no_run_within_the_bounds_breaks_the_law(tmp_path: Path, name: str) -> N
 def test_the_search_finds_what_is_known_to_be_possible(tmp_path: Path, name: str) -> None:
     trace = counterexample(tmp_path, *FAILS[name], optimize=False)
     assert trace is not None
-    print(trace)
+    print(trace)  # noqa: T201
