@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from ledger.crypto import SigningKey
 from ledger.days import day_number
 from ledger.errors import Conflict, VerificationError
+from ledger.forks.standing import limits_of
 from ledger.governance.roster import Roster, members_of
 from ledger.log.layout import RosterPath, read_file
 from ledger.schema.vocabulary import shape_of
@@ -147,11 +148,11 @@ def is_admitted(config: Config, ledger: InvitedLedger) -> bool:
     That is the case if the id was removed, or if any version gave it to another key, whose holder could have
     written a log in the agency's name.
     """
-    member = members_of(ledger.rosters).get(config.agency)
-    if member is None:
+    limits = limits_of(ledger.rosters, config.agency)
+    if not limits.member.root_keys:
         return False
     [public] = read_public_files([config.directory / PUBLIC_FILE])
-    if set(member.root_keys.values()) != {public.root_key} or member.final_heads:
+    if set(limits.member.root_keys.values()) != {public.root_key} or limits.end is not None:
         raise Conflict(
             "in the roster, the id {agency} belongs to another root key or has been removed: ask the "
             "agencies why. To try again, join with another --agency and --dir",

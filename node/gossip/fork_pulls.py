@@ -124,7 +124,7 @@ class ForkPulls:
 
     async def _replace_void(self, ask: Ask, origin: Origin, branch: str, opening: bytes) -> bool:
         """Make a branch the main branch if it counts, and the stored one is void; return whether it did."""
-        begun = await self._run_in_db_thread(self._replicas.begin_replacement, origin, opening)
+        begun = await self._run_in_db_thread(self._replicas.index.begin_replacement, origin, opening)
         if begun is None:
             return False
         pulled = await ask(partial(pull, begun.state, 0, branch=branch))

@@ -352,6 +352,7 @@ class _CurrentLog:
     named_era: int
     """The era in which a roster lets the log continue; 1 if none has ended it."""
     lacks_final_head: bool
+    is_gone: bool
 
 
 class ReplicaIndex:
@@ -404,9 +405,9 @@ class ReplicaIndex:
         """Return the copy that ends where an agency's log ends. The keys and rights in its state hold."""
         return self._current[agency].replica
 
-    def lacks_final_head(self, agency: str) -> bool:
-        """Return whether a roster ends an agency's log at a state that is not stored yet."""
-        return agency in self._current and self._current[agency].lacks_final_head
+    def is_gone(self, agency: str) -> bool:
+        """Return whether a roster has dropped an agency, and its log is stored up to the final head."""
+        return agency in self._current and self._current[agency].is_gone
 
     def follow_standing(self, agency: str) -> None:
         """Ask again which history is an agency's log, after a new era, branch, certificate or roster."""
@@ -422,6 +423,7 @@ class ReplicaIndex:
             void=frozenset(filter(self._logs.is_void, self._logs.eras(agency))),
             named_era=1 if end is None else end.next_era,
             lacks_final_head=standing.lacks_final_head,
+            is_gone=standing.is_gone,
         )
 
     def note_change(self, origin: Origin, branch: str = MAIN) -> None:
@@ -507,6 +509,11 @@ class ReplicaIndex:
                 "{origin}: this era is invalid, because a roster version ends the log before it", origin
             )
         return replica
+
+    def begin_replacement(self, origin: Origin, opening: bytes) -> Replica | None:
+        """Return an empty copy as `begin` does if it takes the place of a void main branch, else None."""
+        is_replaced = self.of(origin) is not None and self._logs.is_replaced_by(origin, opening)
+        return self.begin(origin, opening) if is_replaced else None
 
     def register(self, replica: Replica) -> None:
         """Register the copy of a log's main branch."""

@@ -105,15 +105,6 @@ class Replicas:
         newest = sorted((origin for origin, state in states if state and state.origin == origin), key=str)
         return {origin: pieces[0] for origin in newest if (pieces := evidence.pieces(str(origin)))}
 
-    def forked_logs(self) -> set[Origin]:
-        """Return the eras with a proven fork that nobody has closed, with or without evidence."""
-        repaired = {origin.agency for origin in self.logs() if origin.era > 1}
-        accused = {parse_origin(name).agency for name in self.forks.evidence.origins()}
-        ledger = self._config.ledger
-        return {
-            Origin(ledger, name, era) for name in repaired | accused for era in self.forks.open_eras(name)
-        }
-
     def states(self) -> dict[str, ChainState]:
         """Return each stored log's current state (size, root, who may write) by name, the own log first."""
         own = self._own_replica.state if self._own_replica else self._own.sequencer.state
@@ -136,10 +127,6 @@ class Replicas:
             )
             self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
-
-    def is_source(self, agency: str) -> bool:
-        """Return whether to take leaves from an agency. One that has left only supplies its final head."""
-        return agency in self._rosters[-1].agencies or self.index.lacks_final_head(agency)
 
     def is_missing(self, origin: Origin) -> bool:
         """Return whether a repaired log is not copied here yet, and should be fetched.
@@ -190,17 +177,12 @@ class Replicas:
             self.published.publish(origin)
         return new
 
-    def begin_replacement(self, origin: Origin, opening: bytes) -> Replica | None:
-        """Return an empty copy for ``opening`` if it takes the place of a void main branch, else None."""
-        is_replaced = origin != self._own.origin and self._stores.histories.is_replaced_by(origin, opening)
-        return self.index.begin(origin, opening) if is_replaced else None
-
     def replace_void(self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany) -> bool:
         """Set a void main branch aside, and store the first leaves of the era that counts in its place.
 
         Return False if another pull has done so. Raise the same errors as `Replica.append_leaves`.
         """
-        replica = self.begin_replacement(origin, pulled.leaves[0])
+        replica = self.index.begin_replacement(origin, pulled.leaves[0])
         if replica is None:
             return False
         replica.append_leaves(pulled, check_signatures, lambda: self._stores.leaves.set_aside(str(origin)))

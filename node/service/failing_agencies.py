@@ -43,7 +43,7 @@ def quorum_state(node: Node, hour: int) -> QuorumState:
 
     ``hour`` is the hour of this node's clock, since 1970.
     """
-    forked = {origin.agency for origin in node.replicas.forked_logs()}
+    forked = {origin.agency for origin in node.replicas.forks.unrepaired()}
     found = (_failure_of(node, agency, hour, is_forked=agency in forked) for agency in node.rosters.others)
     failing, roster = tuple(filter(None, found)), node.rosters[-1]
     down = len(failing) + (node.config.agency in roster.agencies and node.own.gate.stopped is not None)

@@ -25,7 +25,7 @@ _PROVES = {
 KEY_NOT_PERSON = "The evidence identifies a key, not a person: a clone, a restore or a theft can cause it."
 BRANCH_COLUMNS = ("branch", "entries", "diverges at", "certified", "status")
 _STATUSES = {"part": "kept", "open": "unresolved", "ended": "cut off by roster", "late": "found after repair"}
-"""Readable names for the values of `ledger.forks.repair.BranchStatus`, which ``--json`` keeps."""
+"""Readable names for the values of `ledger.forks.standing.BranchStatus`, which ``--json`` keeps."""
 
 
 def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:

@@ -282,7 +282,12 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
         return standing_with([kept, closed, hidden, new], certified).status_of(MemoryBranch(log), named)
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
-    assert [word(log, heads(new)) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
+    assert [word(log, heads(new)) for log in (kept, closed, hidden, new)] == [
+        "part",
+        "closed",
+        "late",
+        "part",
+    ]
 
     def late(*rejected: bytes) -> list[bytes]:
         return list(

@@ -490,7 +490,7 @@ def test_an_ended_log_is_certified_up_to_its_end() -> None:
         line = {log.agency: log for log in report.logs}["port"]
         assert (line.size, line.certified_size) == (end.head.size + 1, end.head.size)
     log.kept["checkpoint.certified"] = log.cosigned(FOUR, end.head.size - 1)
-    assert judge(world, level="certified").verdict == "incomplete"
+    assert judge(world, level="certified").verdict == "verified", "the vote has fixed the end"
 
 
 def test_uncounted_names_each_line_that_does_not_count() -> None:
