@@ -1,0 +1,213 @@
+"""Attacks with valid signatures that release 0.2.0 did not withstand. Both verifiers judge each dossier."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from ledger.crypto import verify_many
+from ledger.forks.branches import START
+from ledger.forks.evidence import prove_openings
+from ledger.governance.events import Revoke
+from ledger.governance.roster import LogEnd
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import head_of
+from ledger.origin import Place
+from ledger.proofs.proof import verify_proof
+from ledger.tlog.merkle import leaf_hash
+from ledger.verify.findings import findings_of
+from ledger.verify.ledger import audit
+from ledger.verify.since import compare_with_earlier, states_of
+from tests.support.both_verifiers import judge
+from tests.support.forked_logs import cut, dishonest, era_after, nothing, reopened, replace_root, work
+from tests.support.ledger_files import ALL, certified, codes, ended_at, evidence_of, pinned, tree
+from tests.support.memory_ledger import Files, Log, MemorySource, World
+from tests.support.record_proofs import RECORDS, shown
+from tests.support.roster_versions import small_schema
+
+
+def headline(files: Files, log: Log) -> str:
+    return findings_of(judge(files, log)).headline
+
+
+def headline_since(earlier: Files, later: Files, log: Log) -> str:
+    old = audit(MemorySource(earlier), log.world.ledger_id)
+    new = audit(MemorySource(later), log.world.ledger_id, compared=states_of(old))
+    return findings_of(compare_with_earlier(old, new)).headline
+
+
+def vote(world: World, *agencies: str, **final_heads: LogEnd) -> None:
+    """Add a roster version with these agencies, and let the newcomers open their logs."""
+    world.next_roster({name: f"{name} root" for name in agencies}, final_heads=final_heads)
+    for log in world.logs.values():
+        if not log.leaves:
+            log.take(log.leaf(log.opening()))
+
+
+def adopt(log: Log, **pins: tuple[int, bytes]) -> None:
+    """Adopt the newest version, and let all its agencies cosign."""
+    log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | pins)]), hour=log.state.hour))
+    log.kept = {"checkpoint.certified": log.cosigned(log.world.roster.agencies)}
+
+
+def founder(*others: str) -> Log:
+    """Return the certified log of a founder who has admitted other agencies, and then recorded a mark."""
+    world = World(["district"], record_schema=small_schema())
+    vote(world, "district", *others)
+    log = world.logs["district"]
+    adopt(log)
+    log.take(log.leaf(log.private(RECORDS)))
+    log.kept = {"checkpoint.certified": log.cosigned(world.roster.agencies)}
+    return log
+
+
+def without_the_clerk(log: Log, **options: Any) -> Log:
+    """Return an era that keeps only the first leaf, and rejects all that the clerk has written."""
+    revoke = Revoke(key=log.key("clerk").public_key, suspect_from=None)
+    return reopened([log], kept=head_of(cut(log, 1).state), revokes=[revoke], **options)
+
+
+def test_the_founder_cannot_go_back_to_the_first_roster() -> None:
+    log = founder("centre", "sport")
+    files = tree(log, eras=(without_the_clerk(log, adopt=log.state.authority.adopts[0].adopt),))
+    assert headline(files, log) == "forked"
+    [own, *_] = audit(MemorySource(files), log.world.ledger_id).agencies
+    assert own.standing.end == head_of(log.state)
+    del files["log/district/1/checkpoint.certified"]
+    assert headline(files, log) == "forked"
+
+
+def test_a_repair_made_alone_holds_after_others_have_joined() -> None:
+    world = World(["district"], record_schema=small_schema())
+    kept, closed = cut(world.logs["district"]), cut(world.logs["district"])
+    work(kept, 2)
+    work(closed)
+    era = world.logs["district"] = reopened([kept, closed])
+    vote(world, "district", "centre")
+    adopt(era)
+    era.kept = {}
+    report = judge(tree(kept, closed, eras=(era,)), era)
+    assert (report.verdict, report.rests_on) == ("verified", "owner")
+    assert [(repair.reason, repair.moved, repair.is_settled) for repair in report.repairs] == [
+        ("fork", 1, True)
+    ]
+
+
+def test_a_history_that_newcomers_have_certified_replaces_no_certified_history() -> None:
+    log = founder("centre")
+    vote(log.world, "district", "centre", "sport", "museum")
+    era = without_the_clerk(log, adopt=log.adopt(cards=log.pins()))
+    era.kept = {"checkpoint.certified": era.cosigned(["district", "sport", "museum"])}
+    files = tree(log, eras=(era,))
+    [problem] = judge(files, log).problems
+    assert problem.code == "log.forked" and "both are certified" in problem.text
+    del files["log/district/1/checkpoint.certified"]
+    assert headline_since(tree(log), files, log) == "forked"
+
+
+def test_a_vote_that_cuts_off_certified_entries_is_reported() -> None:
+    [log] = pinned([2])
+    report = judge(
+        certified(tree(log), log) | ended_at(log, head_of(cut(log, 4).state), 2, dropped=True), log
+    )
+    assert report.verdict == "verified"
+    assert [(state.origin, state.size) for state in report.voted_away] == [("test/district/1", 5)]
+
+
+def test_the_history_that_lost_a_vote_does_not_verify_on_its_own() -> None:
+    chosen, lost = pinned([3, 1])
+    files = certified(tree(lost), lost) | ended_at(chosen, head_of(chosen.state), 2, dropped=True)
+    problems = judge(files, lost, "certified").problems
+    assert [problem.code for problem in problems if problem.agency == "district"] == ["log.missing"]
+
+
+def test_a_replaced_root_key_spoils_no_verdict() -> None:
+    [log] = pinned([0])
+    log.take(log.leaf(log.private(RECORDS)))
+    end = head_of(log.state)
+    theft = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 0))
+    accusing = dishonest(era_after([log], end, 3, "thief"), nothing(end), revokes=[theft])
+    promising = dishonest(era_after([log], end, 4, "thief"), nothing(end, moved=(5, bytes(32))))
+    rivals = [dishonest(era_after([log], end, 2, name), nothing(end)) for name in ("one", "two")]
+    sides = cut(rivals[0]), cut(rivals[0])
+    for side in sides:
+        work(side)
+    replace_root(log, end, 2)
+    honest = dishonest(era_after([log], end, 2), nothing(end, reason_code="root_changed"), by="root 2")
+    files = certified(tree(log, eras=(honest, accusing, promising)), honest)
+    files |= rivals[0].files(branch=leaf_hash(rivals[0].leaves[0]))
+    files |= {
+        "log/district/2/evidence/0": evidence_of(*sides),
+        "log/district/2/evidence/1": prove_openings(*(parse_leaf(era.leaves[0]) for era in rivals)) or b"",
+        "log/district/2/unexplained/0": sides[0].checkpoint(),
+    }
+    assert codes(judge(files, log)) == []
+    assert codes(verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)) == []
+
+
+def test_a_later_vote_replaces_the_final_head_of_an_earlier_one() -> None:
+    [log] = pinned([2])
+    replace_root(log, head_of(log.state), 4)
+    end = head_of(cut(log, 4).state)
+    replace_root(log, end, 2, "root 3")
+    era = dishonest(era_after([log], end, 2), nothing(end, reason_code="root_changed"), by="root 3")
+    report = judge(certified(tree(log, eras=(era,)), era), log)
+    assert (codes(report), [repair.origin for repair in report.repairs]) == ([], ["test/district/2"])
+
+
+def test_false_lists_spoil_nothing_once_their_signer_is_expelled() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    era = dishonest(era_after([log], end, 2), nothing(end, rejected=(1, bytes(32))))
+    files = certified(tree(log, eras=(era,)), era)
+    assert codes(judge(files, log)) == ["reconcile.lists"]
+    assert codes(judge(files | ended_at(log, head_of(era.state), 3, dropped=True), log)) == []
+
+
+def test_an_expelled_agency_blocks_no_earlier_admission() -> None:
+    world = World(record_schema=small_schema())
+    vote(world, *ALL, "museum")
+    vote(world, "centre", "sport", "museum", district=world.logs["district"].end())
+    for name in world.roster.agencies:
+        adopt(world.logs[name])
+    report = judge(world.tree(), world.logs["centre"], "certified")
+    assert (codes(report), report.rests_on) == ([], "quorum")
+
+
+def test_an_agency_that_never_began_its_log_can_be_expelled() -> None:
+    world = World(record_schema=small_schema())
+    vote(world, "centre", "sport", district=LogEnd(head=START, next_era=2))
+    for name in world.roster.agencies:
+        adopt(world.logs[name])
+    files = {name: data for name, data in world.tree().items() if "/district/" not in name}
+    assert codes(judge(files, world.logs["centre"], "certified")) == []
+
+
+@pytest.mark.parametrize("junk", ["log/district/2/vkey", "log/district/2/checkpoint", "roster/9.json"])
+def test_a_junk_file_takes_no_fork_out_of_the_headline(junk: str) -> None:
+    one, two = pinned([1, 1])
+    assert headline(tree(one, two, shared=3) | {junk: b""}, one) == "forked"
+
+
+def test_an_era_that_nobody_has_cosigned_takes_no_fork_out_of_the_headline() -> None:
+    one, two = pinned([1, 1])
+    era = reopened([one, two])
+    adopt(era, sport=(9, bytes(32)))
+    assert codes(judge(tree(one, two, eras=(era,), shared=3), one)) == ["log.forked"]
+    earlier = tree(one) | {"log/district/1/evidence/0": evidence_of(one, two)}
+    assert headline_since(earlier, tree(one, eras=(reopened([one]),)), one) == "forked"
+
+
+def test_one_certified_pin_proves_that_a_card_is_missing() -> None:
+    log = World([*ALL, "museum"], record_schema=small_schema()).logs["district"]
+    adopt(log, sport=(2, bytes(32)))
+    [problem] = judge(tree(log), log).problems
+    assert (problem.code, problem.agency, problem.fault) == ("log.missing", "sport", "bundle")
+
+
+def test_a_newer_copy_of_a_log_is_no_fork() -> None:
+    older, newer = pinned([0, 2])
+    assert codes(judge(tree(older, newer, shared=3), older)) == []
+    [problem] = judge(tree(older) | {"log/district/1/unexplained/0": newer.checkpoint()}, older).problems
+    assert (problem.code, problem.fault) == ("log.missing", "bundle")
