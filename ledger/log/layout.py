@@ -87,6 +87,20 @@ class BranchLister(Protocol):
         ...
 
 
+@runtime_checkable
+class EraLister(Protocol):
+    """A source that cannot list files, but may know the eras of each log: a node."""
+
+    def eras(self, agency: str) -> list[int] | None:
+        """Return the eras of an agency's log in order, always with era 1; None if the source has no list."""
+        ...
+
+
+def stated_eras(source: Source, agency: str) -> list[int] | None:
+    """Return the eras that an `EraLister` names; None for any other source."""
+    return source.eras(agency) if isinstance(source, EraLister) else None
+
+
 @dataclass(frozen=True, slots=True)
 class RosterPath:
     """Path of a roster version, or of the signatures on the version."""

@@ -29,9 +29,11 @@ from ledger.governance.roster import (
 from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, RosterPath, Source, format_tree_path, parse_tree_path
 from ledger.log.state import open_log
-from ledger.origin import Head, Origin
+from ledger.origin import Head, Origin, parse_origin
 from ledger.rules import violation
 from ledger.sentence import Sentence
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.note import Note
 from ledger.tlog.tiles import TILE_WIDTH, Tile
 from ledger.verify import report
 from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
@@ -73,6 +75,7 @@ def audit(
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
     compared: Mapping[str, Collection[Head]] | None = None,
+    more: Mapping[str, Collection[Note]] | None = None,
 ) -> Audit:
     """Verify all rosters and logs among a ledger's published files in ``source``.
 
@@ -80,7 +83,7 @@ def audit(
     certified to its end. ``check_signatures`` and ``judge_ahead`` can parallelise the work, and never change
     the report. ``scratch`` opens temporary storage; with a real file, memory hardly grows with the logs.
     ``compared`` has log states by agency: the verifiers remember their roots at these sizes, for a later
-    comparison.
+    comparison. ``more`` has further checkpoints by agency, whose log's signature the caller has checked.
     """
     rosters, violations = read_rosters(source, ledger_id)
     if violations and violations[0].rule.name == OTHER_LEDGER:
@@ -98,13 +101,15 @@ def audit(
         scratch=scratch,
         reads_all=True,
     )
+    compared = compared or {}
+    more = more or {}
     for agency in agencies:
-        agency.run(compared.get(agency.agency, ()) if compared else ())
+        agency.run([*compared.get(agency.agency, ()), *map(_head_in, more.get(agency.agency, ()))])
     cards = cards_of(agencies)
     witnesses = witnesses_of(cards.values())
     warnings = list(unchecked_signatures(source, rosters))
     for agency in agencies:
-        agency.certify(cards)
+        agency.certify(cards, more.get(agency.agency, ()))
         agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
@@ -116,6 +121,11 @@ def audit(
     completed = frozenset(() if violations else _completed_checks(agencies))
     found = replace(found, completed=completed, rests_on="quorum" if "certified" in completed else "owner")
     return Audit(found, rosters, agencies)
+
+
+def _head_in(note: Note) -> Head:
+    checkpoint = parse_checkpoint(note.text)
+    return Head(parse_origin(checkpoint.origin).era, checkpoint.size, checkpoint.root)
 
 
 def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:

@@ -142,7 +142,7 @@ def _evidence_members(source: Source, origin: Origin) -> Iterator[tuple[str, byt
 def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Origin]:
     """Return the eras (parts between repairs) of an agency's log that ``source`` has, always with era 1.
 
-    ``first`` is the origin of the first era. If ``source`` cannot list files,
+    ``first`` is the origin of the first era. If ``source`` lists neither files nor eras,
     `ledger.governance.roster.shown_eras` searches for the eras.
     """
     listed = source.names()
@@ -150,7 +150,7 @@ def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Or
         eras = sorted({1, *_listed_eras(listed, first.agency)})
     else:
         is_shown = lambda era: _read(source, _checkpoint_path(replace(first, era=era))) is not None  # noqa: E731
-        eras = shown_eras(rosters, first.agency, is_shown)
+        eras = layout.stated_eras(source, first.agency) or shown_eras(rosters, first.agency, is_shown)
     return [replace(first, era=era) for era in eras]
 
 

@@ -18,6 +18,7 @@ from pledger.base.workers import verify_many
 from pledger.dossier.addresses import open_source
 from pledger.dossier.archive import eras_of
 from pledger.dossier.histories import read_branch
+from pledger.dossier.snapshot import snapshot_of
 
 
 def verify_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> Report:
@@ -37,7 +38,7 @@ def audit_place(
     """
     with ExitStack() as stack:
         try:
-            source = stack.enter_context(open_source(place))
+            source = snapshot_of(stack.enter_context(open_source(place)), ledger_id, waits=level != "leaf")
             step = progress if progress is quiet else _OverallProgress(source, ledger_id, progress)
             found = audit(
                 source,

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
+from ledger.crypto import is_signature
 from ledger.errors import MissingData, VerificationError
+from ledger.forks.standing import limits_of
+from ledger.governance.events import Adopt, Card, parse_governance
+from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path, read_file
+from ledger.log.leaf import own_violations, parse_leaf
 from ledger.log.state import ChainState, JudgedLeaf, extend
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
@@ -65,6 +70,13 @@ class PublishedBranch:
     def read(self, file: str | Tile) -> bytes | None:
         """Return a file of this branch, or None."""
         return read_file(self.source, replace(self.path, file=file))
+
+    def read_required(self, tile: Tile) -> bytes:
+        """Return a tile or bundle of this branch; raise `MissingData` if it is missing."""
+        data = self.read(tile)
+        if data is None:
+            raise MissingData("{path} is missing", format_tree_path(replace(self.path, file=tile)))
+        return data
 
     def contains(self, other: PublishedBranch) -> bool:
         """Return whether this branch equals ``other``, or continues it."""
@@ -129,6 +141,37 @@ def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
     """Return all branches of an era that ``source`` has, the main branch first."""
     branches = (read_branch(source, origin, name) for name in ("", *branches_in(source, origin)))
     return [branch for branch in branches if branch is not None]
+
+
+def read_opening(branch: PublishedBranch, rosters: Sequence[Roster]) -> tuple[Card, Roster]:
+    """Return the card in a branch's first entry, and the roster version that the entry adopts.
+
+    Raise `VerificationError` unless the agency's root key in that version has signed the entry.
+    """
+    origin = Origin(rosters[0].ledger, branch.path.agency, branch.path.era)
+    bundle = Tile(level=None, index=0, width=min(TILE_WIDTH, branch.checkpoint.size))
+    opening = parse_leaf(decode_bundle(branch.read_required(bundle), bundle.width)[0])
+    is_signed = is_signature(*opening.entry.signed_message)
+    if not own_violations(opening, is_signed=is_signed) and branch.has_state(1, opening.hash):
+        match {record.kind: record for record in map(parse_governance, opening.entry.bodies)}:
+            case {Card.kind: Card() as card, Adopt.kind: Adopt() as adopt} if card.origin == str(origin):
+                roster = next((roster for roster in rosters if roster.hash == adopt.hash), None)
+                if roster is None:
+                    raise MissingData("{path} is missing", f"roster/{adopt.version}.json")
+                if roster.agencies.get(origin.agency) == opening.header.author:
+                    return card, roster
+    raise VerificationError("{origin}: the first entry is not signed by the agency's root key", origin)
+
+
+def is_void(branch: PublishedBranch, rosters: Sequence[Roster]) -> bool:
+    """Return whether a roster has cut off a branch's opening, and the newest vote has not kept the branch."""
+    limits = limits_of(rosters, branch.path.agency)
+    if limits.end is None:
+        return False
+    final = limits.end.head
+    if final.era == branch.path.era and branch.has_state(final.size, final.root):
+        return False
+    return limits.is_void(branch.path.era, read_opening(branch, rosters)[1].version)
 
 
 def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:

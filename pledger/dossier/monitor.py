@@ -17,14 +17,15 @@ from typing import Literal, TypeAlias
 from ledger.days import hour_text
 from ledger.errors import Conflict, LedgerError, MissingData, StoreError, VerificationError
 from ledger.governance.roster import Roster
-from ledger.log.layout import LogPath, Progress, Source
+from ledger.log.layout import LogPath, Progress, Source, format_tree_path
 from ledger.rules import RULES
 from ledger.sentence import Sentence, unpack
 from ledger.verify.changes import log_changes, roster_changes
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.failures import contained
-from pledger.base.files import make_folder, open_to_append
+from pledger.base.files import make_folder, open_to_append, remove_files
 from pledger.base.system import held
+from pledger.dossier.certificates import Offers
 from pledger.dossier.publishing import RIVALS, publish
 from pledger.dossier.sources import LimitedSource, branches_in
 from pledger.dossier.verified_copy import Verified, VerifiedCopy
@@ -68,6 +69,8 @@ class Round:
     """The copy's checkpoints whose leaves a node has shown in full."""
     rewrites: list[tuple[LogPath, str]] = field(default_factory=list)
     """The copy's checkpoints that a node's log no longer contains, each with its error message."""
+    offers: Offers = field(default_factory=dict)
+    """The cosigned checkpoints that the nodes have shown."""
     rosters: int = 0
     """Most roster versions that a node has shown."""
     entries: int = 0
@@ -112,28 +115,28 @@ class Monitor:
             for urls in ([self._invitation.url], *moves):  # any agency can claim to have left this address
                 self._ask(urls, found)
         rosters = self._invitation.read_rosters(self._copy.source)
-        known = before or self._copy.verify(rosters, None)
+        known = before or self._copy.verify(rosters, None, found.offers)
         agencies = list(rosters[-1].agencies)
         for agency in chance.sample(agencies, min(NODES_MAX, len(agencies))):
             self._ask(_addresses(agency, known, rosters[-1]), found)
-        rosters, after = self._verify(known)
+        rosters, after = self._verify(known, found)
         if moved := _moved_agencies(known, after):
             for agency, urls in moved.items():
                 text = Sentence("{agency} has a new address: {urls}", agency=agency, urls=", ".join(urls))
                 found.observations.append(Observation("news", "address", text))
                 self._ask(urls, found)
-            rosters, after = self._verify(after)
+            rosters, after = self._verify(after, found)
         found.observations += _silent_nodes(found, after)
-        found.observations += self._losses(rosters, found)
+        found.observations += self._losses(rosters, after, found)
         found.observations += _verified_news(before, after, rosters)
         found.observations += self._stalled_logs(after, rosters[-1], found, hour)
         found.observations = list(dict.fromkeys(found.observations))
         found.entries = sum(log.counts.entries for log in after.logs.values())
         return found
 
-    def _verify(self, known: Verified) -> tuple[list[Roster], Verified]:
+    def _verify(self, known: Verified, found: Round) -> tuple[list[Roster], Verified]:
         rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
-        return rosters, self._copy.verify(rosters, known)
+        return rosters, self._copy.verify(rosters, known, found.offers)
 
     def _ask(self, urls: Sequence[str], found: Round) -> None:
         """Download a node's files from the first of its addresses that answers, unless this round has done
@@ -158,19 +161,28 @@ class Monitor:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
             if url != self._invitation.url:
                 source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)
-            result = publish(source, ledger_id, branches, str(self._copy.path), self._progress, check_rosters)
+            result = publish(
+                source,
+                ledger_id,
+                branches,
+                str(self._copy.path),
+                self._progress,
+                check_rosters,
+                offers=found.offers,
+            )
         found.answered.add(url)
         found.confirmed |= result.confirmed
         found.rewrites += [(path, str(error)) for path, error in result.rewrites.items()]
         found.rosters = max(found.rosters, result.rosters)
 
-    def _losses(self, rosters: Sequence[Roster], found: Round) -> Iterator[Observation]:
+    def _losses(self, rosters: Sequence[Roster], verified: Verified, found: Round) -> Iterator[Observation]:
         """Yield a finding for each rewritten log, removed entry, and conflicting or missing roster.
 
-        An alarm about a file is repeated until a person moves the file away.
+        An alarm about a file is repeated until a person moves the file away. Entries that were removed with
+        the signatures of other agencies are news, and are reported once.
         """
         for checkpoint, text in found.rewrites:
-            if checkpoint not in found.confirmed:  # else one node lags, and the verifier judges the branches
+            if _is_lost(checkpoint, verified, found):  # else the verifier judges the branches
                 yield Observation("alarm", "rewrite", text)
         for path, count in self._copy.removed().items():
             text = Sentence(
@@ -178,7 +190,11 @@ class Monitor:
                 agency=path.name,
                 number=count,
             )
-            yield Observation("alarm", "removed", Sentence("{text}; see {path}", text=text, path=path))
+            if path.name in verified.agreed_cuts:
+                yield Observation("news", "removed", text)
+                remove_files(path)
+            else:
+                yield Observation("alarm", "removed", Sentence("{text}; see {path}", text=text, path=path))
         if any((path := self._copy.path / RIVALS).glob("*")):
             text = Sentence("two different rosters with the same version number both have valid signatures")
             yield Observation("alarm", "rival", Sentence("{text}; see {path}", text=text, path=path))
@@ -197,7 +213,7 @@ class Monitor:
         for agency, log in verified.logs.items():
             if agency not in roster.agencies:
                 continue
-            if found.answered and log.path not in found.confirmed:
+            if found.answered and _is_lost(log.path, verified, found):
                 is_own_word = not found.answered.isdisjoint(_addresses(agency, verified, roster))
                 text = Sentence(
                     "{origin}: the local copy has {size} entries, but none of the nodes that answered still "
@@ -220,6 +236,11 @@ class Monitor:
                     hour=hour_text(log.bookmark.hour),
                 )
                 yield Observation("doubt", "silent", text)
+
+
+def _is_lost(checkpoint: LogPath, verified: Verified, found: Round) -> bool:
+    """Return whether a branch of the copy still counts, but no node has shown it in full."""
+    return checkpoint not in found.confirmed and format_tree_path(checkpoint) not in verified.left_behind
 
 
 def _addresses(agency: str, verified: Verified, roster: Roster) -> list[str]:

@@ -9,20 +9,23 @@ from __future__ import annotations
 import os
 import time
 import weakref
+from contextlib import suppress
 from errno import ELOOP, ENOENT, ENOTDIR
+from functools import cached_property
 from http import HTTPStatus
 from pathlib import Path
 from typing import TypeVar
 
-from ledger.errors import Malformed, MissingData
-from ledger.log.layout import BranchLister, Source, is_branch
+from ledger.errors import LedgerError, Malformed, MissingData
+from ledger.log.layout import BranchLister, Source, is_branch, stated_eras
 from ledger.origin import Origin
 from pledger.base.files import is_file, is_folder, is_present
 from pledger.client.http_client import HttpClient
 from pledger.dossier import archive
 from pledger.dossier.zip_reader import read_directory, read_member
+from pledger.protocol.heads import ROWS_MAX, HeadList
 from pledger.protocol.messages import OtherAnswer, Procedure
-from pledger.protocol.procedures import fetch_branches, fetch_file
+from pledger.protocol.procedures import fetch_branches, fetch_file, fetch_head_list
 
 Result = TypeVar("Result")
 
@@ -140,6 +143,19 @@ class HttpSource:
         """
         return self._ask(fetch_branches(origin)) or []
 
+    @cached_property
+    def heads(self) -> HeadList | None:
+        """The node's list of heads, fetched once; None if the server has no such list."""
+        with suppress(LedgerError):  # a plain web server may answer anything; a dead one fails the next read
+            return self._ask(fetch_head_list(None, 0))
+        return None
+
+    def eras(self, agency: str) -> list[int] | None:
+        """Return the eras of a log in `heads`; None without that list, or if it has no room for all eras."""
+        if self.heads is None or len(self.heads.rows) >= ROWS_MAX:
+            return None
+        return sorted({1, *(row.era for row in self.heads.rows if row.agency == agency and row.size)})
+
     def _ask(self, procedure: Procedure[Result]) -> Result | None:
         """Run a procedure and return the result, or None if a plain web server answers "not found" (404)."""
         try:
@@ -170,6 +186,10 @@ class LimitedSource:
     def names(self) -> list[str] | None:
         """Return the names of the source's files."""
         return self._source.names()
+
+    def eras(self, agency: str) -> list[int] | None:
+        """Return the eras that the source names."""
+        return stated_eras(self._source, agency)
 
 
 def branches_in(source: Source, origin: Origin) -> list[str]:

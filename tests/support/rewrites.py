@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ledger.governance.events import Revoke
+from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
-from tests.support.forked_logs import cut, forked, reopened
+from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import certified, ended_at, pinned, tree
 from tests.support.memory_ledger import Files
 
@@ -43,3 +44,17 @@ def shortened(trick: str) -> tuple[bytes, Files, Files]:
         era = reopened([log if trick == "rejecting repair" else short], kept=end, revokes=revokes)
         after = certified(tree(log, eras=(era,)), era)
     return log.world.ledger_id, tree(log), after
+
+
+def stolen_and_replaced() -> tuple[Files, Files]:
+    """Return a tree in which a thief has opened era 2, and a later tree with a new root key's era 2."""
+    [log] = pinned([1])
+    world = log.world
+    end = head_of(log.state)
+    stolen = reopened([log], log_key_name="thief")
+    work(stolen)
+    before = tree(log, eras=(stolen,))
+    roots = world.root_names | {"district": "district root 2"}
+    world.next_roster(roots, final_heads={"district": LogEnd(head=end, next_era=2)})
+    era = dishonest(era_after([cut(log)], end, 2), nothing(end, reason_code="root_changed"), by="root 2")
+    return before, certified(tree(log, eras=(era,)), era)

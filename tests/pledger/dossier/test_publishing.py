@@ -17,6 +17,7 @@ import fsspec
 import pytest
 
 from ledger.errors import LedgerError, VerificationError
+from ledger.governance.roster import LogEnd
 from ledger.log.layout import Source
 from ledger.log.state import head_of
 from ledger.tlog.checkpoint import parse_checkpoint, sign_checkpoint
@@ -28,9 +29,10 @@ from pledger.dossier.addresses import open_source
 from pledger.dossier.publishing import Publication, publish
 from pledger.dossier.sources import branches_in
 from tests.support.big_log import fill
-from tests.support.forked_logs import cut, forked, reopened, work
+from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import evidence_of, tree
 from tests.support.memory_ledger import Files, MemorySource, World
+from tests.support.rewrites import stolen_and_replaced
 from tests.support.web_pages import SilentFileServer
 
 AGENCY = "sport"
@@ -278,6 +280,29 @@ def test_worthless_pieces_leave_room_for_true_ones(kind: str, tmp_path: Path) ->
     piece = evidence_of(one, other) if kind == "evidence" else other.checkpoint()
     taken(tree(one) | {f"log/district/1/{kind}/0": piece}, tmp_path)
     assert codes_in(tmp_path) == {"log.forked" if kind == "evidence" else "log.unexplained"}
+
+
+def test_newer_checkpoints_leave_room_for_one_of_another_history(tmp_path: Path) -> None:
+    one, other = forked([65, 1])
+    files = tree(cut(one, 3))
+    taken(files | {f"log/district/1/unexplained/{n}": one.checkpoint(n + 4) for n in range(64)}, tmp_path)
+    taken(files | {"log/district/1/unexplained/0": other.checkpoint()}, tmp_path)
+    assert "log.unexplained" in codes_in(tmp_path)
+
+
+def test_a_copy_follows_a_node_that_replaces_a_void_era(tmp_path: Path) -> None:
+    stolen, replaced = stolen_and_replaced()
+    assert not any(taken(files, tmp_path).rewrites for files in (stolen, replaced, stolen))
+    assert taken(replaced, tmp_path).behind == [] and codes_in(tmp_path) == set()
+
+
+def test_a_replaced_root_key_opens_no_era_under_the_new_roster(tmp_path: Path) -> None:
+    [log] = forked([1])
+    end = head_of(log.state)
+    roots = log.world.root_names | {"district": "district root 2"}
+    log.world.next_roster(roots, final_heads={"district": LogEnd(head=end, next_era=2)})
+    with pytest.raises(VerificationError, match="not signed by the agency's root key"):
+        taken(tree(log, eras=(dishonest(era_after([cut(log)], end, 2), nothing(end)),)), tmp_path)
 
 
 def test_a_link_to_a_folder_is_named(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,12 +11,12 @@ import pytest
 from ledger.log.state import head_of
 from pledger.protocol.invitation import Invitation
 from tests.support.agencies import Nodes, found_agencies
-from tests.support.forked_logs import cut, forked, reopened
-from tests.support.ledger_files import tree
-from tests.support.memory_ledger import World
+from tests.support.forked_logs import cut, forked, reopened, work
+from tests.support.ledger_files import ALL, evidence_of, pinned, tree
+from tests.support.memory_ledger import Files, World
 from tests.support.new_users import NewUser
 from tests.support.operator_commands import ask, say
-from tests.support.rewrites import folder_with, rewritten
+from tests.support.rewrites import folder_with, rewritten, stolen_and_replaced
 
 
 def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) -> None:
@@ -54,7 +55,48 @@ def test_two_sources_are_compared_at_any_sizes(removed: int, added: int, code: i
     _, before, after = rewritten(removed, added)
     one, other = folder_with(before, tmp_path / "one"), folder_with(after, tmp_path / "other")
     say("export", "--from", one, "--from", other, "-o", tmp_path / "dossier.zip", code=code)
-    assert (tmp_path / "dossier.zip").exists() == (code == 0)
+    assert headline(tmp_path / "dossier.zip") == ("forked" if code else "verified")
+
+
+def headline(place: Path) -> str:
+    return str(
+        ask("verify", place, "--ledger", World().ledger_id.hex(), "--level", "leaf", code=None)["headline"]
+    )
+
+
+def unions(folder: Path, *trees: Files) -> Iterator[Path]:
+    """Export the trees in both orders, once into a dossier and once into a folder."""
+    sources = [f"--from={folder_with(files, folder / str(number))}" for number, files in enumerate(trees)]
+    for order, target in ((sources[::-1], "dossier.zip"), (sources, "copy")):
+        say("export", *order, "-o", folder / target)
+        yield folder / target
+
+
+@pytest.mark.parametrize("trick", ["longer", "junk"])
+def test_no_source_removes_the_evidence_of_another(trick: str, tmp_path: Path) -> None:
+    one, two = pinned([1, 1])
+    honest = tree(one) | {"log/district/1/evidence/0": evidence_of(one, two)}
+    work(one, int(trick == "longer"))
+    junk = {f"log/district/1/evidence/{number}": b"x" for number in range(2) if trick == "junk"}
+    assert set(map(headline, unions(tmp_path, honest, tree(one) | junk))) == {"forked"}
+
+
+@pytest.mark.parametrize("file", ["checkpoint", "checkpoint.certified"])
+@pytest.mark.parametrize("added", [0, 1])
+def test_no_source_removes_the_certificate_of_another(file: str, added: int, tmp_path: Path) -> None:
+    [log] = pinned([1])
+    honest = tree(log) | {f"log/district/1/{file}": log.cosigned(ALL)}
+    work(log, added)
+    hostile = tree(log) | {f"log/district/1/{file}": log.cosigned(ALL, keys={"sport": "forged"})}
+    for place in unions(tmp_path, honest, hostile):
+        logs = ask("verify", place, "--ledger", log.world.ledger_id.hex(), code=None)["logs"]
+        assert [line["certified_size"] for line in logs] == [0, 4, 0]
+
+
+def test_a_void_era_and_the_true_era_are_both_exported_and_no_fork(tmp_path: Path) -> None:
+    for place in unions(tmp_path, *stolen_and_replaced()):
+        assert headline(place) == "verified"
+    assert len(list(tmp_path.glob("copy/log/district/2/**/checkpoint"))) == 2
 
 
 def test_a_mirror_that_is_behind_is_named_and_no_fault(tmp_path: Path) -> None:
