@@ -23,7 +23,7 @@ from ledger.sentence import Sentence, unpack
 from ledger.verify.changes import log_changes, roster_changes
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.failures import contained
-from pledger.base.files import make_folder, open_to_append, remove_files
+from pledger.base.files import make_folder, open_to_append
 from pledger.base.system import held
 from pledger.dossier.certificates import Offers
 from pledger.dossier.publishing import RIVALS, publish
@@ -178,8 +178,7 @@ class Monitor:
     def _losses(self, rosters: Sequence[Roster], verified: Verified, found: Round) -> Iterator[Observation]:
         """Yield a finding for each rewritten log, removed entry, and conflicting or missing roster.
 
-        An alarm about a file is repeated until a person moves the file away. Entries that were removed with
-        the signatures of other agencies are news, and are reported once.
+        An alarm about a file is repeated until a person moves the file away.
         """
         for checkpoint, text in found.rewrites:
             if _is_lost(checkpoint, verified, found):  # else the verifier judges the branches
@@ -190,11 +189,7 @@ class Monitor:
                 agency=path.name,
                 number=count,
             )
-            if path.name in verified.agreed_cuts:
-                yield Observation("news", "removed", text)
-                remove_files(path)
-            else:
-                yield Observation("alarm", "removed", Sentence("{text}; see {path}", text=text, path=path))
+            yield Observation("alarm", "removed", Sentence("{text}; see {path}", text=text, path=path))
         if any((path := self._copy.path / RIVALS).glob("*")):
             text = Sentence("two different rosters with the same version number both have valid signatures")
             yield Observation("alarm", "rival", Sentence("{text}; see {path}", text=text, path=path))

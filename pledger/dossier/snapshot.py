@@ -159,14 +159,8 @@ class NodeSnapshot:
         for (agency, _), stop in self._stops.items():
             if not stop.is_certified and len(roster.agencies) > 1:
                 signers = stop.signers
-                yield (
-                    agency,
-                    [
-                        name
-                        for name in roster.agencies
-                        if witness_key_name(roster.ledger, name) not in signers
-                    ],
-                )
+                keys = {name: witness_key_name(roster.ledger, name) for name in roster.agencies}
+                yield agency, [name for name, key in keys.items() if key not in signers]
 
 
 def snapshot_of(source: Source, ledger_id: bytes, *, waits: bool = True) -> Source:

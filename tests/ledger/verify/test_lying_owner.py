@@ -13,14 +13,23 @@ from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
-from ledger.origin import Place
+from ledger.origin import Head, Place
 from ledger.proofs.proof import verify_proof
 from ledger.tlog.merkle import leaf_hash
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit
 from ledger.verify.since import compare_with_earlier, states_of
 from tests.support.both_verifiers import judge
-from tests.support.forked_logs import cut, dishonest, era_after, nothing, reopened, replace_root, work
+from tests.support.forked_logs import (
+    cut,
+    dishonest,
+    era_after,
+    era_card,
+    nothing,
+    reopened,
+    replace_root,
+    work,
+)
 from tests.support.ledger_files import ALL, certified, codes, ended_at, evidence_of, pinned, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World
 from tests.support.record_proofs import RECORDS, shown
@@ -144,6 +153,18 @@ def test_a_replaced_root_key_spoils_no_verdict() -> None:
     }
     assert codes(judge(files, log)) == []
     assert codes(verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)) == []
+
+
+@pytest.mark.parametrize("fault", ["card", "kept"])
+def test_an_invalid_era_of_a_replaced_root_key_counts_as_absent(fault: str) -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    era = era_after([log], end, 2, "thief")
+    card = era_card(era, prev=bytes(32)) if fault == "card" else None
+    dishonest(era, nothing(Head(1, 9, bytes(32)) if fault == "kept" else end), card=card)
+    assert codes(judge(tree(log, eras=(era,)), log)) != []
+    replace_root(log, end, 2)
+    assert codes(judge(tree(log, eras=(era,)), log)) == []
 
 
 def test_a_later_vote_replaces_the_final_head_of_an_earlier_one() -> None:

@@ -15,6 +15,7 @@ from ledger.entry import Entry, sign_public
 from ledger.forks import repair as repair_rules
 from ledger.forks.evidence import parse_evidence, prove_notes
 from ledger.governance.events import Card, Governance, Reconcile, format_governance, parse_governance
+from ledger.log.state import head_of
 from ledger.origin import Head
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, root_of
@@ -174,7 +175,7 @@ def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> 
     net.blocked.clear()
     net.wait_for(has_heard, 120)
     assert OWNER in cosignature_history.last_cosigned(OWNER)  # of two agencies it could outvote the other
-    facts = repair._facts(cosignature_history, FIRST, HOUR, cosignature_history.logs.branches(OWNER))
+    facts = repair._facts(cosignature_history, FIRST, HOUR, cosignature_history.logs.standing(OWNER))
     assert set(facts.last_cosigned) == {"centre", "sport"}
 
 
@@ -223,8 +224,8 @@ def test_an_era_that_keeps_less_than_witnesses_cosigned_is_not_certified(net: Ne
         assert held is not None and node.stores.leaves.certified_size(str(SECOND)) == 0
         assert node.stores.leaves.certified_size(str(FIRST)) == size
         state = node.stores.histories.state(SECOND)
-        assert "cosigned" in str(
-            node.witnessing.cosignature_history.why_not(SECOND, state.size, state.tree.root())
+        assert "have made final" in str(
+            node.witnessing.cosignature_history.why_not(state, head_of(state), {})
         )
 
 

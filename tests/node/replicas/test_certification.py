@@ -179,7 +179,7 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     three.append("district", three.agencies["district"].enrol("anna"))
     three.replica("sport", "district")
     with node.stores.database.transaction():
-        node.stores.database.write("DROP TRIGGER cosigned_never_back")
+        node.stores.database.write("DROP TRIGGER cosigned_never_back_alone")
         node.stores.database.write("UPDATE cosigned SET root = ? WHERE origin = ?", (bytes(32), ORIGIN))
     with pytest.raises(VerificationError, match="that this node cosigned last"):
         node.witnessing.witness.cosign_held(newest(three), NOW_S)

@@ -75,7 +75,7 @@ def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> Non
             database=database,
             store=store,
             logs=logs,
-            forks=Forks(database, store, logs, copies, lambda: rosters),
+            forks=Forks(database, store, logs, copies),
             agency="a witness",
             rosters=lambda: rosters,
         )
@@ -87,8 +87,8 @@ def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> Non
                     "VALUES (?, x'00', ?, ?, x'', '')",
                     (str(origin), head.size, head.root),
                 )
-        newest = logs.eras(log.agency)[-1]
-        return lambda: cosignature_history.why_not(newest, heads[-1].size, heads[-1].root)
+        newest = logs.state(logs.eras(log.agency)[-1])
+        return lambda: cosignature_history.why_not(newest, heads[-1], {})
 
     assert [name for name in steep(task, 15) if name.startswith("node/")] == []  # the stores are read there
 
