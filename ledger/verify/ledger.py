@@ -69,7 +69,7 @@ def audit(
     source: Source,
     ledger_id: bytes,
     *,
-    level: Level = "leaf",
+    level: Level | None = "leaf",
     check_signatures: VerifyMany = verify_many,
     progress: Progress = quiet,
     judge_ahead: JudgeAhead = judge_later,
@@ -84,6 +84,7 @@ def audit(
     the report. ``scratch`` opens temporary storage; with a real file, memory hardly grows with the logs.
     ``compared`` has log states by agency: the verifiers remember their roots at these sizes, for a later
     comparison. ``more`` has further checkpoints by agency, whose log's signature the caller has checked.
+    The level None stands for `default_level`.
     """
     rosters, violations = read_rosters(source, ledger_id)
     if violations and violations[0].rule.name == OTHER_LEDGER:
@@ -110,7 +111,7 @@ def audit(
     warnings = list(unchecked_signatures(source, rosters))
     for agency in agencies:
         agency.certify(cards, more.get(agency.agency, ()))
-        agency.judge(level, witnesses)
+        agency.judge(level or report.default_level(rosters), witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
     outdated, hints = outdated_logs(agencies, cards, witnesses)
@@ -210,6 +211,20 @@ def cards_of(agencies: Iterable[AgencyVerifier]) -> dict[bytes, SignedCard]:
     """Return all cards (records of an agency's keys) by record hash. The verifiers must have run."""
     logs = [log for agency in agencies for log in agency.logs]
     return {placed.hash: placed for log in logs for placed in log.own_cards()}
+
+
+def cards_for(
+    own: AgencyVerifier, agencies: Sequence[AgencyVerifier], *, with_cosignatures: bool
+) -> dict[bytes, SignedCard]:
+    """Return the cards with which to certify a single log, ``own``, whose verifier alone has run.
+
+    The other logs are read only if the caller asks about cosignatures, or if these choose between branches.
+    """
+    if with_cosignatures or len(own.logs) > 1:
+        for agency in agencies:
+            if agency is not own:
+                agency.run()
+    return cards_of(agencies)
 
 
 def _name_violations(names: list[str]) -> list[Violation]:

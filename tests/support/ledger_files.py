@@ -96,6 +96,19 @@ def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> F
     return {"roster/2.json": roster.raw, "roster/2.note": signatures}
 
 
+def voted_away() -> tuple[bytes, Files]:
+    """Return id and files of a certified ledger that dropped the district before a certified revocation."""
+    world = World()
+    for log in world.logs.values():
+        log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
+    district = world.logs["district"]
+    end = district.end()
+    district.take(district.leaf(district.entry([revoke(district, "clerk")], by="registrar")))
+    for log in world.logs.values():
+        log.kept = {"checkpoint.certified": log.cosigned(ALL)}
+    return world.ledger_id, world.tree() | ended_at(district, end.head, end.next_era, dropped=True)
+
+
 def rich() -> World:
     """Return a world whose logs hold private entries, a revocation, a second card and adopt."""
     world = World(record_schema=small_schema())

@@ -21,6 +21,7 @@ from ledger.governance.events import Grant, Revoke
 from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.log.state import ChainState, JudgedLeaf
+from ledger.origin import Origin
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import open_checkpoint
 from ledger.tlog.merkle import HASH_BYTES
@@ -30,8 +31,10 @@ from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import read_file, replace_file
 from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
+from pledger.dossier.archive import eras_of
 from pledger.dossier.histories import read_branch
-from pledger.dossier.sources import HttpSource
+from pledger.dossier.sources import HttpSource, branches_in
+from pledger.protocol.messages import ProblemAnswer
 from pledger.workspace.store.folder import Target
 from pledger.workspace.sync.public_log import read_log
 
@@ -75,6 +78,8 @@ def checked_state(
             warn(text)
         if log.has_problems:  # a bookmark does not know the entries without effect, which may be repeated
             return state
+        if log.agency.standing.open_branches():  # a certificate may yet choose the other side
+            return state
     data = codec.dump_json(bookmark_of(state))
     try:
         replace_file(path, sha256(context + data).digest() + data)
@@ -105,14 +110,9 @@ def _check_new_leaves(
     """Check only the leaves after ``state``, and return the new state; None if the whole log must
     be checked."""
     origin, card = state.origin, state.authority.card
-    with suppress(Malformed, VerificationError):  # the whole check says what is wrong
-        branch, next_era = read_branch(source, origin), replace(origin, era=origin.era + 1)
-        if (
-            branch is None
-            or card is None
-            or limits_of(rosters, origin.agency).has_ended(origin.era)
-            or read_branch(source, next_era)
-        ):
+    with suppress(Malformed, VerificationError, ProblemAnswer):  # the whole check says what is wrong
+        branch = read_branch(source, origin)
+        if branch is None or card is None or not _is_only_candidate(source, origin, rosters):
             return None
         open_checkpoint(branch.note, verifier_of(str(origin), card.card.log_key))
         for after, judged in branch.judge_after(state, progress):
@@ -121,6 +121,14 @@ def _check_new_leaves(
             state = after
         return state
     return None
+
+
+def _is_only_candidate(source: Source, origin: Origin, rosters: Sequence[Roster]) -> bool:
+    """Return whether no vote, later era or side branch could take the place of an era's main branch."""
+    if limits_of(rosters, origin.agency).has_ended(origin.era):
+        return False
+    is_last = eras_of(source, replace(origin, era=1), rosters)[-1] == origin
+    return is_last and not branches_in(source, origin)
 
 
 def _may_repeat(leaf: JudgedLeaf, authority: Authority) -> bool:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from ledger.errors import Malformed, VerificationError
+from ledger.forks.standing import RosterLimits
 from ledger.governance.events import Card
 from ledger.governance.quorum import (
     EraKeys,
@@ -21,8 +22,8 @@ from ledger.governance.quorum import (
     parse_era_keys,
     witness_verifier,
 )
-from ledger.governance.roster import Roster, last_root_keys
-from ledger.origin import Origin, parse_origin
+from ledger.governance.roster import Roster, last_root_keys, members_of
+from ledger.origin import Head, Origin, parse_origin
 from ledger.tlog.checkpoint import Checkpoint
 from ledger.tlog.cosignature import is_cosigned
 from ledger.tlog.merkle import check_consistency
@@ -71,6 +72,8 @@ class Cards:
     """Agency to the newest card, also for an agency that has left."""
     eras: Mapping[str, EraKeys]
     """Origin to the keys of an era, including the earlier eras of the node's own agency."""
+    limits: Mapping[str, RosterLimits]
+    """Agency to what the rosters say about the end of its log."""
     is_missing_bodies: bool = False
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
@@ -105,6 +108,10 @@ class Cards:
         """Return whether a quorum of the agencies has cosigned a checkpoint of the log ``origin``."""
         return is_certified_by_cards(note, self.roster, self._cards_for(origin))
 
+    def is_cut_off(self, origin: Origin, index: int) -> bool:
+        """Return whether a roster has ended the log ``origin`` before the entry at ``index``."""
+        return self.limits[origin.agency].is_beyond(origin.era, index + 1)
+
     def eras_keeping(self, origin: Origin, index: int) -> list[EraKeys]:
         """Return the keys of a log's later repairs (eras) that keep the entry at ``index``, newest first."""
         origins = sorted(
@@ -135,11 +142,18 @@ def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
 def parse_cards(raw: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Cards:
     """Check a file of card entries with all known ``rosters``; raise as `parse_card_entries` does."""
     newest = parse_card_entries(raw, replace(rosters[-1], agencies=last_root_keys(rosters)), ledger_id)
+    limits = {agency: RosterLimits(rosters, member) for agency, member in members_of(rosters).items()}
+
+    def is_root_key(origin: Origin, key: bytes) -> bool:
+        return origin.agency in limits and limits[origin.agency].is_root_key(origin.era, key)
+
+    eras = parse_era_keys(raw, rosters[0].ledger, ledger_id, is_root_key)
     return Cards(
         raw=raw,
         roster=rosters[-1],
-        newest={name: entry.card for name, entry in newest.items()},
-        eras=parse_era_keys(raw, rosters, ledger_id),
+        newest={name: entry.card for name, entry in newest.items() if entry.card.origin in eras},
+        eras=eras,
+        limits=limits,
     )
 
 
@@ -170,7 +184,7 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
         receipt=receipt,
         index=proof.index,
         checkpoint=checkpoint,
-        is_certified=cards.is_certified(note, origin),
+        is_certified=cards.is_certified(note, origin) and not cards.is_cut_off(origin, proof.index),
         cosigned=(),
         missing=(),
     )
@@ -181,7 +195,7 @@ def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> P
     """Check a receipt that the node of ``agency`` has just returned; return the entry's place in the log.
 
     The receipt is signed with the key of the entry's era. The key of an earlier era may have been stolen, so
-    such a receipt counts only if it is certified, or if a later era keeps the entry. Raises
+    such a receipt counts only if it is certified, or if a later era or a roster keeps the entry. Raises
     `VerificationError` or `Malformed` for an invalid receipt.
     """
     place = judge_receipt(receipt, entry_id, cards)
@@ -189,10 +203,15 @@ def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> P
         raise VerificationError(
             "the receipt belongs to another agency's log, {origin}", place.checkpoint.origin
         )
-    if place.is_certified or cards.logs_of(agency)[-1].name == place.checkpoint.origin:
+    if cards.is_cut_off(place.origin, place.index):
+        raise VerificationError("a roster version has ended the log {origin} before this entry", place.origin)
+    limits = cards.limits[agency]
+    is_newest = cards.logs_of(agency)[-1].name == place.checkpoint.origin
+    if place.is_certified or (is_newest and not limits.has_ended(place.origin.era)):
         return place
-    for later in cards.eras_keeping(place.origin, place.index):
-        if (yield from _is_kept(place, later)):
+    kept = [later.kept for later in cards.eras_keeping(place.origin, place.index) if later.kept]
+    for head in [head for head in limits.heads if head.era == place.origin.era] or kept:
+        if (yield from _is_kept(place, head)):
             return place
     raise VerificationError(
         "the receipt is from an earlier era ({origin}), and no later era has kept the entry",
@@ -218,18 +237,17 @@ def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace
     if place.is_certified:
         return place
     for later in cards.eras_keeping(place.origin, place.index):
-        assert later.opening_id is not None
+        assert later.opening_id is not None and later.kept is not None
         with suppress(ProblemAnswer, Malformed, VerificationError):
             opening = yield from fetch_place(later.opening_id, cards)
-            if opening.is_certified and (yield from _is_kept(place, later)):
+            if opening.is_certified and (yield from _is_kept(place, later.kept)):
                 return replace(_with_cosigners(place, opening.cosigned, cards), is_certified=True)
     return place
 
 
-def _is_kept(place: ProvenPlace, later: EraKeys) -> Procedure[bool | None]:
-    """Return whether the node proves that an entry is in the part of the log that a later era has kept."""
-    assert later.kept is not None
-    kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
+def _is_kept(place: ProvenPlace, head: Head) -> Procedure[bool | None]:
+    """Return whether the node proves that an entry is in the part of its era that ends at ``head``."""
+    kept = Checkpoint(origin=str(place.origin), size=head.size, root=head.root)
     return (yield from is_one_history(place.checkpoint, kept))
 
 

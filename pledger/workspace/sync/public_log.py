@@ -17,8 +17,7 @@ from ledger.log.state import ChainState
 from ledger.origin import Origin, Place
 from ledger.rules import RULES
 from ledger.verify.agency import AgencyVerifier
-from ledger.verify.ledger import open_agencies
-from ledger.verify.log import LogVerifier
+from ledger.verify.ledger import cards_for, open_agencies
 from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
@@ -41,12 +40,8 @@ class PublicLog:
     """
 
     agency: AgencyVerifier
-    newest: LogVerifier
-
-    @property
-    def state(self) -> ChainState:
-        """The state of the log after the last leaf."""
-        return self.newest.state
+    state: ChainState
+    """The state at the log's end."""
 
     @property
     def authority(self) -> Authority:
@@ -59,13 +54,19 @@ class PublicLog:
         eras = self.agency.counted()
         return any((problem.index or 0) < size for log, size in eras for problem in log.problems())
 
+    def is_certified(self, place: Place) -> bool:
+        """Return whether a quorum has cosigned the entry at ``place``, and no other history of the log."""
+        standing = self.agency.standing
+        [branch] = [log for log, _ in self.agency.counted() if log.origin.era == place.era]
+        return place.index < standing.certified_size(branch) and not standing.contradicted
+
     def broken(self) -> dict[Place, str]:
         """Return the problems of single entries, by the place of the entry."""
         return {
             Place(log.origin.era, problem.index): str(problem)
-            for log in self.agency.logs
+            for log, size in self.agency.counted()
             for problem in log.problems()
-            if problem.index is not None
+            if problem.index is not None and problem.index < size
         }
 
     def leaves(self, last: int | None = None) -> Iterator[tuple[Place, bytes]]:
@@ -80,12 +81,19 @@ class PublicLog:
 
 
 def read_log(
-    source: Source, ledger_id: bytes, rosters: list[Roster], agency: str, progress: Progress
+    source: Source,
+    ledger_id: bytes,
+    rosters: list[Roster],
+    agency: str,
+    progress: Progress,
+    *,
+    with_cosignatures: bool = False,
 ) -> PublicLog:
     """Check every leaf and the signed root of an agency's log, and return the log.
 
     Leaves that break a rule are part of the log, but have no effect. If no history of the log is valid,
     raises `MissingData` if files are missing, else `VerificationError` or `Malformed`.
+    `PublicLog.is_certified` needs ``with_cosignatures``, which reads the other agencies' logs too.
     """
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
@@ -95,13 +103,15 @@ def read_log(
             Origin(rosters[0].ledger, agency),
         )
     verifier.run()
-    newest = verifier.log
-    if newest is None:
+    verifier.certify(cards_for(verifier, agencies, with_cosignatures=with_cosignatures))
+    state = verifier.standing.state
+    if state is None:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
-        if broken[0].code == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
+        is_absent = all(log.checkpoint is None for log in verifier.logs)
+        if not broken or (broken[0].code == "log.missing" and is_absent):
             raise MissingData(
                 "the log of {agency} is not available here yet: ask that agency's operator to check its node",
                 agency,
             ).with_advice("node.not_ready")
         raise RULES[broken[0].code].error(str(broken[0]))
-    return PublicLog(verifier, newest)
+    return PublicLog(verifier, state)

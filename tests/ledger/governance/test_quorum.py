@@ -497,5 +497,5 @@ def test_uncounted_names_each_line_that_does_not_count() -> None:
     world = world_of()
     log = world.logs["sport"]
     signed: Note = parse_note(log.cosigned(["sport", "centre", "stranger"], keys={"centre": "centre log"}))
-    names = quorum.uncounted_signers(signed, log.state.authority, cards(world))
+    names = [line.name for line in quorum.uncounted_lines(signed, log.state.authority, cards(world))]
     assert names == ["test/centre/witness", "test/stranger/witness"]

@@ -18,6 +18,7 @@ from pledger.workspace.sync import checked_log
 from pledger.workspace.sync.checked_log import BOOKMARK_FILE, checked_state
 from pledger.workspace.sync.public_log import PublicLog, read_log
 from tests.support.forked_logs import cut, reopened, work
+from tests.support.ledger_files import ALL, certified, pinned, tree
 from tests.support.memory_ledger import Log, MemorySource, World
 
 
@@ -104,6 +105,19 @@ def test_a_new_era_is_read_once(reader: Reader) -> None:
     work(second)
     assert not reader.reads_all(first | second.files())
     assert reader.reads_all(first) and len(reader.warnings) == 1
+
+
+def test_a_bookmark_hides_no_certified_side_branch(reader: Reader) -> None:
+    main, side = pinned([1, 2])
+    reader.reads_all(tree(main))
+    side.kept = {"checkpoint.certified": side.cosigned(ALL)}
+    assert reader.reads_all(tree(main, side, shared=3))
+
+
+def test_a_bookmark_does_not_settle_an_open_fork(reader: Reader) -> None:
+    [log] = pinned([2])
+    files = tree(log, eras=(reopened([cut(log, 3)]),))
+    assert reader.reads_all(files) and reader.reads_all(certified(files, log))
 
 
 def test_new_leaves_count_only_under_the_logs_signature(reader: Reader) -> None:

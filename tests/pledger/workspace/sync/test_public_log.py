@@ -12,6 +12,8 @@ from ledger.verify.rosters import read_checked_rosters
 from node.admin.grants import scope_for
 from pledger.errors import Usage
 from pledger.workspace.sync.public_log import PublicLog, read_log
+from tests.support.forked_logs import cut, reopened
+from tests.support.ledger_files import certified, pinned, tree, voted_away
 from tests.support.list_files import RECORD_SCHEMA
 from tests.support.memory_ledger import MemorySource, World, key
 from tests.support.staff_workspace import AGENCY
@@ -92,6 +94,19 @@ def test_a_log_opened_by_another_root_key_is_refused() -> None:
     log.append(log.leaf(opening))
     with pytest.raises(VerificationError, match="no valid first entry"):
         read({**WORLD.tree(), **log.files()})
+
+
+def test_an_era_that_drops_certified_entries_is_not_the_log() -> None:
+    [log] = pinned([2])
+    era = reopened([cut(log, 3)])
+    files = tree(log, eras=(era,))
+    assert read(files).state.origin == era.origin
+    assert read(certified(files, log)).state.origin == log.origin
+
+
+def test_a_revocation_beyond_the_final_head_revokes_nothing() -> None:
+    _, files = voted_away()
+    assert not read(files).authority.revoked
 
 
 def scope(role: str, kinds: str) -> Scope:
