@@ -78,7 +78,7 @@ In another terminal, in the folder docker: become a clerk, enrol a pupil, and ve
     docker compose exec district pledger join '$(invitation)' --school school-1
     docker compose exec district pledger admit CODE --role clerk --until $(date -u -d '+1 year' +%F) --title 'School 1' --yes
     docker compose exec district pledger enrol p1 'Nadia Fernleigh' --class 10A --since $(date -u +%F) --how new --notice model --shown-on $(date -u +%F)
-    docker compose exec district pledger verify --level certified
+    docker compose exec district pledger verify
     docker compose exec district pledger status
 
 This is a trial: record no real pupil. All keys and passphrases are in one volume, which each container can read.

@@ -29,7 +29,7 @@ def verify_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> 
 
 @contextmanager
 def audit_place(
-    place: str, ledger_id: bytes, level: Level, progress: Progress = quiet, **options: Any
+    place: str, ledger_id: bytes, level: Level | None, progress: Progress = quiet, **options: Any
 ) -> Iterator[Audit]:
     """Verify all logs at ``place``, and yield the result while the files are open.
 

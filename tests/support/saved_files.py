@@ -26,4 +26,4 @@ def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
         for at, file in enumerate(files)
     }
     source = Tree(school.node.replicas.published.read)
-    return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None)
+    return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None, "leaf").convicted

@@ -58,8 +58,10 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-def verified(agency: Agency, place: object, *options: object) -> dict[str, Any]:
-    return ask("verify", place, "--ledger", agency.world.ledger_id.hex(), *options, code=None)
+def verified(agency: Agency, place: object, *options: object, level: str = "leaf") -> dict[str, Any]:
+    return ask(
+        "verify", place, "--ledger", agency.world.ledger_id.hex(), "--level", level, *options, code=None
+    )
 
 
 def problems(report: Mapping[str, Any]) -> set[tuple[str, str]]:
@@ -128,7 +130,7 @@ def rewrite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rewrite]:
 
 def test_the_new_history_is_certified_and_verifies_by_itself(rewrite: Rewrite) -> None:
     district = rewrite.district
-    assert not problems(verified(district, district.url, "--level", "certified"))
+    assert not problems(verified(district, district.url, level="certified"))
 
 
 def test_an_earlier_dossier_alone_catches_the_rewrite(rewrite: Rewrite) -> None:

@@ -78,7 +78,9 @@ def test_the_office_imports_signs_saves_and_checks(windows: Windows, dossier: Pa
             assert any("Биология" in row for sheet in sheets for row in sheet.values)
 
             office.get("check")
-            assert "Verified" in office.press("Check", files={"file": (dossier.name, dossier.read_bytes())})
+            assert "Self-signed" in office.press(
+                "Check", files={"file": (dossier.name, dossier.read_bytes())}
+            )
             office.get("settings")
             office.press("Quit pledger")
         assert process.wait(DEADLINE_S) == 0

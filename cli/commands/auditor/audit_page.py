@@ -8,17 +8,20 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cli.commands.auditor.findings_text import (
-    LEDGER_VERIFIED,
     cause_of,
     check_lines,
     consequences_text,
+    headline_of,
+    ledger_meaning,
     meaning_of,
+    self_signed_text,
 )
 from cli.commands.auditor.ledger_verdict import AuditOutcome, added_lines
 from ledger.days import day_number, day_of
 from ledger.forks.reasons import REASON_TEXTS
-from ledger.governance.authorization import valid_grants
+from ledger.governance.authorization import Authority, valid_grants
 from ledger.governance.events import Reconcile
+from ledger.log.state import ChainState
 from ledger.origin import Place
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.findings import findings_of
@@ -64,7 +67,9 @@ class AgencyPart:
     """An agency's log as the page shows it."""
 
     title: str
-    log: LogVerifier
+    state: ChainState
+    """The state at the log's end."""
+    certified_size: int
     sizes: Mapping[int, int]
     """The number of entries that count, by era."""
     first_day: int
@@ -105,7 +110,9 @@ def render_report(
         file_hash=hash_file(Path(place)).hex() if is_file(Path(place)) else "",
         report=report,
         findings=findings,
-        meaning=[translated(LEDGER_VERIFIED)] if report.verdict == "verified" else list(meaning_of(findings)),
+        verdict=headline_of(report, findings),
+        self_signed=self_signed_text(report),
+        meaning=[*meaning_of(report, findings), *ledger_meaning(report)],
         consequences=consequences_text(findings),
         checks=check_lines(report, findings, since),
         added=added_lines(outcome.added),
@@ -122,6 +129,8 @@ def render_report(
 
 
 def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
+    state = agency.standing.state
+    assert state is not None
     history = agency.counted()
     growth, before = [], 0
     for branch, size in history:
@@ -129,12 +138,13 @@ def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
         before += size
     return AgencyPart(
         title=title,
-        log=log,
+        state=state,
+        certified_size=agency.standing.certified_size(log),
         sizes={branch.origin.era: size for branch, size in history},
         first_day=growth[0][1] if growth else 0,
         bars=list(_bars([(era, count) for era, _, count in growth])),
         repairs=[(branch.origin.era, branch.reconcile) for branch, _ in history if branch.reconcile],
-        rights=sorted(_rights(agency, log), key=lambda right: (right.first_day, right.key)),
+        rights=sorted(_rights(agency, state.authority), key=lambda right: (right.first_day, right.key)),
     )
 
 
@@ -158,8 +168,7 @@ def _bars(growth: Sequence[tuple[int, int]]) -> Iterator[Bar]:
         )
 
 
-def _rights(agency: AgencyVerifier, log: LogVerifier) -> Iterator[Right]:
-    authority = log.state.authority
+def _rights(agency: AgencyVerifier, authority: Authority) -> Iterator[Right]:
     branches = {branch.origin.era: branch for branch, _ in agency.counted()}
 
     def day_at(place: Place) -> int:

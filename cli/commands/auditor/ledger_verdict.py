@@ -24,7 +24,8 @@ from pledger.i18n import say, translated
 class Requirements:
     """The requirements on a ledger beyond validity: a level, an earlier copy, outside witnesses."""
 
-    level: Level
+    level: Level | None
+    """None stands for `ledger.verify.report.default_level`."""
     since: str | None = None
     """Path of an earlier dossier or folder, which the ledger must continue."""
     witnesses: Policy | None = None

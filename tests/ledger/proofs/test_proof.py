@@ -365,12 +365,12 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(mark,)).hashes
     path = tmp_path / "mark.tlog-proof"
     path.write_bytes(make_record_proof(receipt(log, 2), mark, hashes))
-    typed = ["verify", str(path), "--keys", str(tmp_path / "keys.zip"), "--ledger"]
+    typed = ["verify", str(path), "--level", "leaf", "--keys", str(tmp_path / "keys.zip"), "--ledger"]
     screen = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
     assert screen.exit_code == 0
     lines = [line.split() for line in screen.stdout.splitlines()]
     assert ["kind", "subject_result"] in lines and ["subject_title", "math"] in lines
-    assert [line[1] for line in lines if line[0] == "VERIFIED:"] == [str(path)]
+    assert lines[0][0] == "SELF-SIGNED:" and all(line[0] != "VERIFIED:" for line in lines)
     value = json.loads(CliRunner().invoke(pledger, [*typed, world.ledger_id.hex(), "--json"]).stdout)
     assert value["shown"]["fields"] == mark.fields
     false = CliRunner().invoke(pledger, [*typed, "00" * 32])
@@ -391,7 +391,7 @@ def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) 
     cut.write_bytes(shown(world.logs["district"]).partition(b"\n")[2])
     typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--keys", str(cut)]
     done = CliRunner().invoke(pledger, typed)
-    assert done.exit_code == 2 and f"{cut} is not a proof" in done.stderr
+    assert done.exit_code == 2 and "a whole ledger, to which --keys cannot apply" in done.stderr
 
 
 def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) -> None:

@@ -10,14 +10,16 @@ from typing import Any
 
 import pytest
 
+from ledger.proofs.record_proof import make_record_proof
 from ledger.records import credential
 from ledger.records.award_texts import award_texts
 from ledger.records.credential import Award
+from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.note import format_vkey, verifier_of
 from pledger.base.files import replace_file
-from tests.support.memory_ledger import World, record
+from tests.support.memory_ledger import World, record, seed
 from tests.support.operator_commands import ask
-from tests.support.record_proofs import RECORDS, shown
+from tests.support.record_proofs import RECORDS, receipt, shown
 
 
 class Auditor:
@@ -27,6 +29,8 @@ class Auditor:
         self.folder, self.world = folder, World()
         self.log = self.world.logs["district"]
         self.log.take(self.log.leaf(self.log.private(RECORDS)))
+        self.log.take(self.log.leaf(self.log.entry([self.log.adopt(cards=self.log.pins())])))
+        self.log.kept = {"checkpoint.certified": self.log.cosigned(self.world.logs)}
         for path, data in self.world.tree().items():
             (folder / "tree" / path).parent.mkdir(parents=True, exist_ok=True)
             (folder / "tree" / path).write_bytes(data)
@@ -109,3 +113,28 @@ def test_a_policy_cannot_verify_an_award(auditor: Auditor) -> None:
     replace_file(auditor.folder / "policy", f"log {log_key}\nquorum none\n".encode())
     assert auditor.verdict(auditor.signed(), "policy") == "incomplete"
     assert auditor.verdict(auditor.signed(name="Winner"), "policy") == "failed"
+
+
+def test_an_award_that_nobody_has_cosigned_is_incomplete(auditor: Auditor) -> None:
+    assert auditor.verdict(auditor.signed()) == "verified"
+    (auditor.folder / "tree/log/district/1/checkpoint.certified").unlink()
+    assert auditor.verdict(auditor.signed()) == "incomplete"
+
+
+def test_a_family_s_records_that_nobody_has_cosigned_are_incomplete(auditor: Auditor) -> None:
+    path = auditor.folder / "mark.tlog-proof"
+    hashes = PrivateBodies(padding_seed=seed("padding 0"), records=tuple(RECORDS)).hashes
+    path.write_bytes(make_record_proof(receipt(auditor.log, 2), RECORDS[0], hashes, for_family=True))
+    words = (
+        "verify",
+        path,
+        path,
+        "--keys",
+        auditor.folder / "tree",
+        "--ledger",
+        auditor.world.ledger_id.hex(),
+    )
+    assert ask(*words)["rests_on"] == "quorum"
+    (auditor.folder / "tree/log/district/1/checkpoint.certified").unlink()
+    assert ask(*words, code=3)["verdict"] == "incomplete"
+    assert ask(*words, "--level", "leaf")["rests_on"] == "owner"

@@ -45,7 +45,7 @@ def test_a_card_leads_the_monitor_into_no_private_network(tmp_path: Path) -> Non
     [observation] = found["observations"]
     assert found["entries"] == 3
     assert "10.0.0.7 is in a private network: allow it with --network" in observation["text"]
-    report = ask("verify", tmp_path / "watched/copy", "--ledger", world.ledger_id.hex())
+    report = ask("verify", tmp_path / "watched/copy", "--ledger", world.ledger_id.hex(), "--level", "leaf")
     assert report["verdict"] == "verified"
 
 

@@ -160,7 +160,12 @@ def test_a_verdict_says_how_many_problems_and_notes_are_not_shown(
         "logs": [],
         "causes": list(range(size)),
         "problems": [{"log": None, "index": index} for index in range(size)],
-        "said": {"meaning": [], "problems": ["a fault"] * size, "warnings": ["a remark"] * size},
+        "said": {
+            "meaning": [],
+            "events": [],
+            "problems": ["a fault"] * size,
+            "warnings": ["a remark"] * size,
+        },
     }
     monkeypatch.setattr(check, "_run_pledger", lambda *_: report)
     office.get("check")
