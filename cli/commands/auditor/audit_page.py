@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cli.commands.auditor.findings_text import (
+    SELF_SIGNED,
     cause_of,
     check_lines,
     consequences_text,
     headline_of,
     ledger_meaning,
     meaning_of,
-    self_signed_text,
 )
 from cli.commands.auditor.ledger_verdict import AuditOutcome, added_lines
 from ledger.days import day_number, day_of
@@ -111,7 +111,7 @@ def render_report(
         report=report,
         findings=findings,
         verdict=headline_of(report, findings),
-        self_signed=self_signed_text(report),
+        self_signed=say(SELF_SIGNED),
         meaning=[*meaning_of(report, findings), *ledger_meaning(report)],
         consequences=consequences_text(findings),
         checks=check_lines(report, findings, since),

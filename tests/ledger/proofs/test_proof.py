@@ -370,7 +370,7 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     assert screen.exit_code == 0
     lines = [line.split() for line in screen.stdout.splitlines()]
     assert ["kind", "subject_result"] in lines and ["subject_title", "math"] in lines
-    assert lines[0][0] == "SELF-SIGNED:" and all(line[0] != "VERIFIED:" for line in lines)
+    assert [line[1] for line in lines if line[0] == "VERIFIED:"] == [str(path)]
     value = json.loads(CliRunner().invoke(pledger, [*typed, world.ledger_id.hex(), "--json"]).stdout)
     assert value["shown"]["fields"] == mark.fields
     false = CliRunner().invoke(pledger, [*typed, "00" * 32])
