@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from ledger.sentence import Sentence
 
+KEY_STOLEN = "key_stolen"
 REASON_TEXTS = {
     "fork": Sentence("the log had two histories"),
     "key_lost": Sentence("a key was lost"),
-    "key_stolen": Sentence("a key was stolen"),
+    KEY_STOLEN: Sentence("a key was stolen"),
     "restored": Sentence("the node was restored from a backup"),
     "wrong_hour": Sentence("the node's clock was wrong"),
     "invalid_tail": Sentence("the log ended with invalid entries"),

@@ -29,6 +29,7 @@ from cli.commands.agency.agency_prompts import (
     write_entry_file,
 )
 from cli.commands.agency.node_commands import NodeCommands
+from cli.commands.agency.signed_records import records_table
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
@@ -44,8 +45,6 @@ from cli.terminal.options import (
     root_passphrase_option,
 )
 from cli.terminal.prompts import ask_new_passphrase, take_passphrase
-from cli.wording.answer import Table
-from ledger.governance.events import Card
 from ledger.origin import Place
 from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
 from node.admin.cards import (
@@ -228,19 +227,22 @@ def card(
     plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=void_from, urls=urls))
     if urls:
         moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
+    following = plan.draft.card
+    table = records_table([following], plan.before)
+    if key_file:
+        output.remark_parts(table)
     root = unlock_root_key(key_file, root_passphrase_file) if key_file else None
     draft = apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file))
-    following = plan.draft.card
     if root is not None:
         posted = post_entry(config, sign_card(plan.draft, root, now()), listen=listen)
-        _show_posted(config, posted, _card_table(plan.before, following))
+        _show_posted(config, posted)
         return
     assert target is not None
     replace_file(target, draft, mode=PUBLIC_MODE)
     output.show(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
-        _card_table(plan.before, following),
+        table,
         *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
         f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
         f"{registrar_options(following)}",
@@ -259,13 +261,13 @@ def sign(
     """Sign a drafted card with the root key. Needs only the draft and the key file."""
     unsigned = read_card_draft(draft)
     drafted = unsigned.card
+    output.remark_parts(records_table([drafted]))
     check_registrars(drafted, registrars)
     entry = sign_card(unsigned, unlock_root_key(key_file, root_passphrase_file), now())
     write_entry_file(target, entry)
     output.show(
         {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
         f"signed card {drafted.number} of {unsigned.agency} in ledger {unsigned.ledger_id.hex()}: {target}",
-        _card_table(None, drafted),
         f"  next: pledger agency post {target} --dir (the agency's directory)",
     )
 
@@ -293,12 +295,11 @@ COMMANDS = [
 ]
 
 
-def _show_posted(config: Config, posted: PostedEntry, *tables: Table) -> None:
+def _show_posted(config: Config, posted: PostedEntry) -> None:
     """Print the entry's index in the log, the consequences of a new address, and the next command."""
     output.show(
         {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
         f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
-        *tables,
         *(_move_lines(config, posted.new_url) if posted.new_url else ()),
         f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
     )
@@ -312,36 +313,3 @@ def _move_lines(config: Config, url: str) -> Iterator[str]:
         yield f"  if the old address no longer works, each member of staff must run: pledger join {url}"
     yield "  existing slips, links and awards still use the old address: keep it working, or reissue them"
     yield f"  next: {NodeCommands(config.directory).restart}"
-
-
-def _card_table(before: Card | None, following: Card) -> Table:
-    """Return a table of the keys and addresses on a card. Values that ``before`` lacks are marked as new."""
-    rows = [
-        [what, "" if before is None or value in was else "new", value]
-        for what, value, was in _card_rows(before, following)
-    ]
-    return Table(columns=["what", "", "value"], rows=rows)
-
-
-def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield (label, value, values on the previous card) for each key and address on ``following``.
-
-    Then yield a row for each registrar whose grants the card cancels.
-    """
-    old = [before] if before else []
-    for what, values in _card_values(following).items():
-        earlier = [value for card in old for value in _card_values(card)[what]]
-        yield from ((what, value, earlier) for value in values)
-    for key, place in following.void_from.items():
-        yield "cancel the grants made by", f"{key.hex()} since {place.era}:{place.index}", []
-
-
-def _card_values(card: Card) -> dict[str, list[str]]:
-    return {
-        "witness key": [card.witness_key.hex()],
-        "node key": [card.node_key.hex()],
-        "system keys": [key.hex() for key in card.system_keys],
-        "sealing key": [card.sealing_key.hex()],
-        "registrar keys": [key.hex() for key in card.registrar_keys],
-        "addresses": list(card.urls),
-    }

@@ -323,7 +323,7 @@ def test_a_revocation_by_a_dropped_registrar_stands_when_moved(restated: bool) -
         ["author.revoked"] * 2 if restated else []
     )
     assert len(plan.lists.moved) == (1 if restated else 3)
-    assert plan.lost_revokes() == []
+    assert plan.moved_revokes() == [revoke]
 
 
 def test_a_grant_by_a_dropped_registrar_is_rejected_with_its_entries() -> None:

@@ -1,0 +1,63 @@
+"""Describes the records that a root key is about to sign. Every command shows them before it signs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from cli.wording.answer import Table
+from ledger.forks.repair import OpeningPlan
+from ledger.governance.events import Adopt, Card, Governance, Revoke, parse_governance
+from ledger.origin import Place
+from pledger.i18n import say
+
+
+def records_table(records: Iterable[Governance], before: Card | None = None) -> Table:
+    """Return each key, address and revocation in ``records``. What the card ``before`` lacks is marked."""
+    old = set(_rows(before)) if before else None
+    rows = [
+        [what, "" if old is None or (what, value) in old else "new", value]
+        for record in records
+        for what, value in _rows(record)
+    ]
+    return Table(columns=["what", "", "value"], rows=rows, title=say("The root key signs:"))
+
+
+def plan_table(plan: OpeningPlan) -> Table:
+    """Return the table of a repair's opening, with the revocations in the entries that it moves."""
+    table = records_table(map(parse_governance, plan.bodies))
+    moved = [[say("moved revocation"), "", _revoke_text(revoke)] for revoke in plan.moved_revokes()]
+    return replace(table, rows=[*table.rows, *moved])
+
+
+def _rows(record: Governance) -> Iterator[tuple[str, str]]:
+    match record:
+        case Card():
+            for what, values in _card_values(record).items():
+                yield from ((what, value) for value in values)
+            for key, place in record.void_from.items():
+                yield "cancel the grants made by", _since_text(key, place)
+        case Adopt():
+            yield say("roster version"), str(record.version)
+        case Revoke():
+            yield say("revoke the staff key"), _revoke_text(record)
+
+
+def _card_values(card: Card) -> dict[str, list[str]]:
+    return {
+        "log key": [card.log_key.hex()],
+        "witness key": [card.witness_key.hex()],
+        "node key": [card.node_key.hex()],
+        "system keys": [key.hex() for key in card.system_keys],
+        "sealing key": [card.sealing_key.hex()],
+        "registrar keys": [key.hex() for key in card.registrar_keys],
+        "addresses": list(card.urls),
+    }
+
+
+def _revoke_text(revoke: Revoke) -> str:
+    return revoke.key.hex() if revoke.suspect_from is None else _since_text(revoke.key, revoke.suspect_from)
+
+
+def _since_text(key: bytes, place: Place) -> str:
+    return f"{key.hex()} since {place.era}:{place.index}"
