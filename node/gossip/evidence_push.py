@@ -1,8 +1,8 @@
-"""Pushes the evidence of an unrepaired fork to all other nodes.
+"""Pushes the evidence of an unrepaired fork to all other nodes, and with it this node's own branch.
 
 Everything else spreads because nodes pull it. But the node that finds a fork is often a second copy of the
 forked log's node, at an address that nobody knows. One piece of evidence is enough to stop the log
-everywhere.
+everywhere. The branch lets a repair move the copy's entries: the owner's node pulls it from the others.
 """
 
 from __future__ import annotations
@@ -15,13 +15,18 @@ from ledger.origin import Origin
 from node.directory.rosters import Rosters
 from node.gossip.peer_client import PEER_PAUSE_MAX_S, PeerClient
 from node.gossip.pull_schedule import Backoff, loop_time
+from node.replicas.pushed_branches import format_part
 from node.replicas.replicas import Replicas
+from node.store.log_state import StoredLogs
+from node.store.logs import MAIN
 from pledger.base import jsonlog
 from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Procedure, Request, check_answer
 
 EVIDENCE_PATH = "/v1/evidence"
+BRANCH_PATH = "/v1/branch"
+MORE = b"more\n"
 ANSWER_S = 10.0
 """Seconds to wait for a node. A silent node must not hold up the next round."""
 
@@ -33,15 +38,28 @@ def post_evidence(piece: bytes) -> Procedure[None]:
         check_answer(response)
 
 
+def post_part(part: bytes) -> Procedure[bool]:
+    """Send a part of a branch; return whether the node wants the next. Nodes up to 0.2.0 lack the route."""
+    response = yield Request(method="POST", path=BRANCH_PATH, body=part, media_type=TEXT)
+    if response.status not in (404, 405):
+        check_answer(response)
+    return response.body == MORE
+
+
 class EvidencePush:
     """Sends the evidence of each unrepaired fork to each agency, retrying until the agency has answered."""
 
-    def __init__(self, rosters: Rosters, replicas: Replicas, client: PeerClient, env: Environment) -> None:
+    def __init__(
+        self, rosters: Rosters, logs: StoredLogs, replicas: Replicas, client: PeerClient, env: Environment
+    ) -> None:
         self._rosters = rosters
+        self._logs = logs
         self._replicas = replicas
         self._client = client
         self._env = env
         self._delivered = set[tuple[str, Origin]]()
+        self._next_index: dict[tuple[str, Origin], int] = {}
+        """Where the next part of the own branch begins."""
         self._backoff: Backoff[tuple[str, Origin]] = Backoff(
             env.random, base_s=1.0, pause_max_s=PEER_PAUSE_MAX_S
         )
@@ -62,6 +80,10 @@ class EvidencePush:
             async with asyncio.timeout(ANSWER_S):
                 with contained("peer"):
                     await self._client.drive(agency, partial(post_evidence, piece))
+                    has_more = origin == self._replicas.own_origin
+                    pause_at = loop_time() + ANSWER_S / 2  # the next round continues
+                    while has_more and loop_time() < pause_at:
+                        has_more = await self._send_part(agency, origin)
         except (LedgerError, TimeoutError) as error:
             if not self._backoff.failures((agency, origin)):
                 jsonlog.event(
@@ -69,4 +91,17 @@ class EvidencePush:
                 )
             self._backoff.fail((agency, origin), loop_time())
         else:
-            self._delivered.add((agency, origin))
+            if not has_more:
+                self._delivered.add((agency, origin))
+
+    async def _send_part(self, agency: str, origin: Origin) -> bool:
+        """Send the next part of the own branch; return whether more is to be sent."""
+        branch = await self._env.run_in_db_thread(self._logs.branch, origin, MAIN)
+        contested = await self._env.run_in_db_thread(self._replicas.forks.contested_from, origin)
+        start = max(self._next_index.get((agency, origin), 0), contested or 0)
+        if branch is None or start >= branch.head.size:
+            return False
+        part, end = await self._env.run_in_db_thread(format_part, branch, start)
+        wants_more = await self._client.drive(agency, partial(post_part, part))
+        self._next_index[agency, origin] = end
+        return wants_more

@@ -25,7 +25,7 @@ from ledger.verify.rosters import read_rosters
 from node.directory.config import Config
 from node.directory.rosters import Rosters, SignedRoster
 from node.gossip.fork_pulls import Ask, ForkPulls, pull_to_end
-from node.replicas.replica import Replica, fetch_opening, pull_certified
+from node.replicas.replica import Replica, pull_certified
 from node.replicas.replicas import Replicas
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
@@ -158,15 +158,14 @@ class FolderPulls:
         """
         new, pulls = 0, ForkPulls(self._replicas, self._env.run_in_db_thread)
         agencies = dict.fromkeys(name for roster in self._rosters for name in roster.agencies)
-        for origin, branches in await self._env.run_in_thread(
-            _eras_in, source, self._replicas.own_origin.ledger, agencies
-        ):
+        ledger = self._replicas.own_origin.ledger
+        eras = dict(await self._env.run_in_thread(_eras_in, source, ledger, agencies))
+        for origin, branches in eras.items():
             with self._noting_pull_error(origin):
                 if await self._env.run_in_db_thread(self._replicas.is_missing, origin):
-                    opening = await ask(partial(fetch_opening, origin))
-                    if opening is None:
+                    begun = await pulls.begin_era(ask, origin, eras)
+                    if begun is None:
                         continue
-                    begun = await self._env.run_in_db_thread(self._replicas.begin_replica, origin, opening)
                     new += await self._pull_log(begun, ask)
                 await pulls.fetch_branch(ask, origin)
                 await pulls.fetch_forks(ask, origin, branches)

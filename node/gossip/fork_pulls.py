@@ -9,17 +9,19 @@ evidence is false, the error counts against the node that sent the piece.
 from __future__ import annotations
 
 import sys
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from ledger.crypto import VerifyMany
-from ledger.errors import LedgerError, Refused, StoreError, VerificationError
+from ledger.errors import LedgerError, MissingData, Refused, StoreError, VerificationError
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
-from ledger.log.state import ChainState
+from ledger.log.leaf import check_version, parse_leaf
+from ledger.log.state import ChainState, reconcile_of
 from ledger.origin import Origin
-from node.replicas.forks import ForkPoint
+from node.replicas.forks import Claim, ForkPoint
 from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
@@ -39,6 +41,7 @@ from pledger.protocol.procedures import (
 PARTS_MAX = 1024
 """Most consecutive pulls of one branch. Normally the limit on a branch's bytes is reached much earlier."""
 
+Result = TypeVar("Result")
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 """Function that runs a client procedure against the other node, or against the files."""
 
@@ -46,10 +49,33 @@ Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 class ForkPulls:
     """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
 
-    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread) -> None:
-        """Fetch for ``replicas``. ``run_in_db_thread`` runs a function on the thread of the databases."""
+    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread, source: str = "") -> None:
+        """Fetch for ``replicas`` from the node of the agency ``source``, or without it from a folder."""
         self._replicas = replicas
         self._run_in_db_thread = run_in_db_thread
+        self._source = source
+
+    async def begin_era(
+        self, ask: Ask, origin: Origin, names: Mapping[Origin, Sequence[str]] | None = None
+    ) -> Replica | None:
+        """Fetch the first leaf of an era that this node lacks; return an empty copy, or None without a leaf.
+
+        If the era continues a side branch that is missing here, fetch that branch first. ``names`` has a
+        folder's side branches.
+        """
+        opening = await ask(partial(fetch_opening, origin))
+        if opening is None:
+            return None
+        with suppress(MissingData):
+            return await self._run_in_db_thread(self._replicas.begin_replica, origin, opening)
+        check_version(opening)
+        reconcile = reconcile_of(parse_leaf(opening).entry)
+        assert reconcile is not None, "only the kept state can be missing"
+        earlier = replace(origin, era=reconcile.kept.era)
+        await self._run_in_db_thread(self._replicas.forks.await_kept, self._source, origin, reconcile.kept)
+        if await self._run_in_db_thread(self._replicas.forks.count, earlier):
+            await self.fetch_forks(ask, earlier, None if names is None else [MAIN, *names.get(earlier, ())])
+        return await self._run_in_db_thread(self._replicas.begin_replica, origin, opening)
 
     async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
         """Download another node's branch of a log, and store its leaves, cosignatures and any fork evidence.
@@ -70,6 +96,8 @@ class ForkPulls:
         if opening is not None and await self._replace_void(ask, origin, branch, opening):
             await self._fetch_cosignatures(ask, origin, branch, note)
             return True
+        forks = self._replicas.forks
+        with_tiles = partial(self._run_with_tiles, ask, origin, branch, FetchedTiles(claim.size))
         fork_point: ForkPoint | None
         try:
             if opening is not None:
@@ -77,7 +105,10 @@ class ForkPulls:
                     self._replicas.forks.prove_fork_at_opening, note, opening
                 )
             else:
-                fork_point = await self._find_fork_point(ask, origin, note, claim.size, branch)
+                fork_point = await with_tiles(partial(forks.find_fork_point, note))
+            if fork_point is not None:
+                claims = await with_tiles(partial(forks.claims_of, self._source, origin, branch, claim.size))
+                fork_point = replace(fork_point, claims=claims)
             is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)
         except VerificationError:
             is_new = await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, note)
@@ -132,14 +163,18 @@ class ForkPulls:
             await self._run_in_db_thread(self._replicas.replace_void, origin, pulled, verify_many)
         return True
 
-    async def _find_fork_point(
-        self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
-    ) -> ForkPoint | None:
-        """Return where a fetched history diverges from the stored branches, fetching tiles as needed."""
-        tiles = FetchedTiles(size)
+    async def _run_with_tiles(
+        self,
+        ask: Ask,
+        origin: Origin,
+        branch: str,
+        tiles: FetchedTiles,
+        read: Callable[[FetchedTiles], Result],
+    ) -> Result:
+        """Run a function that reads the hash tree of another node's branch, fetching tiles as needed."""
         while True:
             try:
-                return await self._run_in_db_thread(self._replicas.forks.find_fork_point, note, tiles)
+                return await self._run_in_db_thread(read, tiles)
             except MissingTile as missing:
                 tile = missing.tile
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
@@ -166,7 +201,7 @@ class ForkPulls:
             if fork_point.parent == MAIN:
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
             parent = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
-            return await self._extend_branch(ask, parent, parent.append_leaves, branch)
+            return await self._extend_branch(ask, parent, parent.append_leaves, branch, fork_point.claims)
         if fork_point.start == 0 and opening is None:
             opening = await self._fetch_first_leaf(ask, origin, branch)
         state, held_bytes = await self._run_in_db_thread(forks.start_of, origin, fork_point, opening)
@@ -176,7 +211,7 @@ class ForkPulls:
         replica = await self._run_in_db_thread(forks.store_branch, origin, fork_point, pulled, verify_many)
         if replica is None:  # a branch beyond the limits is no news, or the node would ask again at once
             return False
-        await self._extend_branch(ask, replica, replica.append_leaves, branch)
+        await self._extend_branch(ask, replica, replica.append_leaves, branch, fork_point.claims)
         return True
 
     async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
@@ -192,12 +227,17 @@ class ForkPulls:
         return False
 
     async def _extend_branch(
-        self, ask: Ask, replica: Replica, append_leaves: Callable[..., int], branch: str
+        self,
+        ask: Ask,
+        replica: Replica,
+        append_leaves: Callable[..., int],
+        branch: str,
+        claims: Sequence[Claim] = (),
     ) -> bool:
         """Fetch the further leaves of a stored branch; return whether there were any."""
 
         def copy_with_room() -> Replica | None:
-            return replica if self._replicas.forks.has_room(replica.origin) else None
+            return replica if self._replicas.forks.has_room(replica.origin, replica.branch, claims) else None
 
         new = await pull_to_end(ask, self._run_in_db_thread, copy_with_room, append_leaves, branch, PARTS_MAX)
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)

@@ -189,8 +189,9 @@ class Gossip:
                 "{agency} reported a change in its list of logs, but sent the same list as before", agency
             )
         self._clock.observe_time(agency, after.now_s)
-        # if the known heads were forgotten meanwhile, all heads are checked again
-        known_rows = set(before.rows if before and self._shown.list_of(agency) else ())
+        # if the known heads were forgotten meanwhile, or a new roster may name one, all are checked again
+        is_current = before and before.roster == after.roster and self._shown.list_of(agency)
+        known_rows = set(before.rows if before and is_current else ())
         self._shown.store(agency, after)
         version, roster_hash = after.roster
         is_rival = version <= len(self._rosters) and roster_hash != self._rosters[version - 1].hash

@@ -14,7 +14,6 @@ from ledger.errors import MissingData
 from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
     BranchFacts,
-    RepairLists,
     check_lists,
     choose_closes,
     choose_kept,
@@ -162,9 +161,7 @@ def test_an_opening_that_drops_an_entry_is_found_by_whoever_holds_the_branch() -
     new = era_after([kept], MemoryBranch(kept).head, 2)
     plan = plan_for(new, [kept, closed], heads(closed))
     one = [leaf.entry for leaf in plan.lists.moved[:1]]
-    dropped = replace(
-        plan.reconcile, moved=RepairLists(moved=plan.lists.moved[:1], rejected=()).commitments()[0]
-    )
+    dropped = replace(plan.reconcile, moved=replace(plan.lists, moved=plan.lists.moved[:1]).commitments()[0])
     dishonest(new, dropped, one)
     assert [verdict.violations for verdict in new.judged()] == [(), ()]
     assert judge_lists(new, [kept, closed]) == ["reconcile.lists"]

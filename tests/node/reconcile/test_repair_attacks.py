@@ -183,7 +183,7 @@ def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
     """Open an era without the node's check of the lists, as a dishonest operator can."""
     node, honest = net.peers[OWNER].node, repair.opening_leaves
     with pytest.MonkeyPatch.context() as patch:
-        given = repair.RepairLists(moved=(), rejected=())
+        given = repair.RepairLists(moved=(), rejected=(), authority=node.own.sequencer.state.authority)
         patch.setattr(repair_rules, "check_lists", lambda *_: ([], given))
         patch.setattr(repair, "opening_leaves", lambda start, first, _, at: honest(start, first, moved, at))
         node.eras.open_era(entry)
@@ -305,7 +305,7 @@ def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
     net.wait(30)
     for name in ("centre", "sport"):
         node = net.peers[name].node
-        assert 2 <= len(node.stores.leaves.branches(str(FIRST))) <= 1 + bound
+        assert 2 <= len(node.stores.leaves.branches(str(FIRST))) <= 1 + bound + 1, "one for the owner's claim"
         assert 1 <= len(node.replicas.forks.evidence.pieces(str(FIRST))) <= 64
     planned_era = plan(net)
     pending_opening(net, planned_era)
