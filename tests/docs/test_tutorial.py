@@ -61,6 +61,7 @@ def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_pa
                 slip = open_first_slip(tmp_path / "home/.pledger", re.findall(r"\*\*(.*?)\*\*", section))
                 marks = [item for item in slip.ask("see")["records"] if item["kind"] == "subject_result"]
     assert len(marks) == 2
+    assert re.search("moved: [1-9]", " ".join(screens))
     shown = without_numbers(" ".join(screens).replace("wrenshire-county-council", "district"))
     for line in IN_README.splitlines():
         parts = line.removeprefix("$ ").partition("#")[0].split("…")

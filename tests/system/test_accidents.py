@@ -162,8 +162,13 @@ def send_to(clerk: Clerk, url: str) -> None:
 
 
 @pytest.fixture
-def drill(tmp_path: Path, nodes: Nodes) -> Drill:
-    agencies, root = founded(tmp_path / "agencies", NAMES), tmp_path / "server"
+def names() -> tuple[str, ...]:
+    return NAMES
+
+
+@pytest.fixture
+def drill(tmp_path: Path, nodes: Nodes, names: tuple[str, ...]) -> Drill:
+    agencies, root = founded(tmp_path / "agencies", names), tmp_path / "server"
     for folder in (install.HOME, install.UNITS, f"{install.BACKUPS}/district"):
         (root / folder).mkdir(parents=True)
     (root / install.UNITS / "pledger@.service").touch()
@@ -171,7 +176,7 @@ def drill(tmp_path: Path, nodes: Nodes) -> Drill:
     district.directory = district.directory.rename(root / install.HOME / "district")
     (district.directory / "keys" / "root.key").rename(tmp_path / "root.key")
     server = Server(root, district, nodes)
-    for name in set(NAMES) - {"district"}:
+    for name in set(names) - {"district"}:
         nodes.serve(agencies[name])
     server.systemctl("start", "pledger@district")
     at_rest(nodes)
@@ -299,6 +304,23 @@ def test_two_running_copies(drill: Drill, clone: Server) -> None:
     send_to(drill.clerks[1], drill.server.agency.url)
     drill.follow_doctor(drill.server, "forked")
     drill.check_mended(era=2)
+
+
+@pytest.mark.parametrize("names", [("district", "sport")])
+def test_a_clones_entries_are_moved_while_the_clerks_computer_is_off(drill: Drill, clone: Server) -> None:
+    here = ("--dir", drill.server.agency.directory)
+    wait_for(lambda: ask("repair", "plan", *here, code=None).get("moved"), "the clone's branch to arrive")
+    drill.follow_doctor(clone, "copy")
+    drill.follow_doctor(drill.server, "forked")
+    at_rest(drill.nodes)
+    for agency in drill.agencies.values():
+        report = ask("verify", agency.url, "--ledger", agency.world.ledger_id.hex(), "--level", "certified")
+        assert report["verdict"] == "verified", "which takes the closed branch too"
+        assert report["repairs"][0]["moved"]
+    assert drill.server.agency.status()["condition"]["missing_bodies"]
+    send_to(drill.clerks[1], drill.server.agency.url)
+    drill.check_mended(era=2)
+    assert not drill.server.agency.status()["condition"]["missing_bodies"]
 
 
 @pytest.mark.parametrize("language", ["en", pytest.param("ru", marks=pytest.mark.long)])

@@ -14,19 +14,17 @@ from pledger.i18n import say
 
 def records_table(records: Iterable[Governance], before: Card | None = None) -> Table:
     """Return each key, address and revocation in ``records``. What the card ``before`` lacks is marked."""
-    old = set(_rows(before)) if before else None
-    rows = [
-        [what, "" if old is None or (what, value) in old else "new", value]
-        for record in records
-        for what, value in _rows(record)
-    ]
-    return Table(columns=["what", "", "value"], rows=rows, title=say("The root key signs:"))
+    rows = [row for record in records for row in _rows(record)]
+    if before is not None:
+        old = set(_rows(before))
+        rows = [(what if (what, value) in old else say("{what} (new)", what), value) for what, value in rows]
+    return Table(columns=[say("what"), say("value")], rows=rows, title=say("The root key signs:"))
 
 
 def plan_table(plan: OpeningPlan) -> Table:
     """Return the table of a repair's opening, with the revocations in the entries that it moves."""
     table = records_table(map(parse_governance, plan.bodies))
-    moved = [[say("moved revocation"), "", _revoke_text(revoke)] for revoke in plan.moved_revokes()]
+    moved = [[say("moved revocation"), _revoke_text(revoke)] for revoke in plan.moved_revokes()]
     return replace(table, rows=[*table.rows, *moved])
 
 
@@ -36,7 +34,7 @@ def _rows(record: Governance) -> Iterator[tuple[str, str]]:
             for what, values in _card_values(record).items():
                 yield from ((what, value) for value in values)
             for key, place in record.void_from.items():
-                yield "cancel the grants made by", _since_text(key, place)
+                yield say("cancel the grants made by"), _since_text(key, place)
         case Adopt():
             yield say("roster version"), str(record.version)
         case Revoke():
@@ -45,13 +43,13 @@ def _rows(record: Governance) -> Iterator[tuple[str, str]]:
 
 def _card_values(card: Card) -> dict[str, list[str]]:
     return {
-        "log key": [card.log_key.hex()],
-        "witness key": [card.witness_key.hex()],
-        "node key": [card.node_key.hex()],
-        "system keys": [key.hex() for key in card.system_keys],
-        "sealing key": [card.sealing_key.hex()],
-        "registrar keys": [key.hex() for key in card.registrar_keys],
-        "addresses": list(card.urls),
+        say("log key"): [card.log_key.hex()],
+        say("witness key"): [card.witness_key.hex()],
+        say("node key"): [card.node_key.hex()],
+        say("system keys"): [key.hex() for key in card.system_keys],
+        say("sealing key"): [card.sealing_key.hex()],
+        say("registrar keys"): [key.hex() for key in card.registrar_keys],
+        say("addresses"): list(card.urls),
     }
 
 
@@ -60,4 +58,4 @@ def _revoke_text(revoke: Revoke) -> str:
 
 
 def _since_text(key: bytes, place: Place) -> str:
-    return f"{key.hex()} since {place.era}:{place.index}"
+    return say("{key} since {era}:{index}", key=key.hex(), era=place.era, index=place.index)

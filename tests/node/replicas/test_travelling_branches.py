@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,13 +12,13 @@ from ledger.errors import Conflict, VerificationError
 from ledger.governance.events import Revoke, card_in
 from ledger.log.state import head_of
 from ledger.origin import Place
+from node.api.routes import nothing_at
 from node.gossip.evidence_push import BRANCH_PATH
 from node.gossip.folders import run_on_files
 from node.gossip.fork_pulls import ForkPulls
 from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
 from node.replicas.pushed_branches import format_part, store_part
-from pledger.protocol.messages import Response
 from tests.support.forked_logs import cut, replace_root, work
 from tests.support.forking_nodes import (
     FIRST,
@@ -89,9 +90,8 @@ def test_a_node_that_nobody_reaches_pushes_its_branch(
 @pytest.mark.parametrize("status", [404, 405])
 def test_an_old_node_is_offered_the_branch_once(net: Net, status: int) -> None:
     fork_by_restoring(net)
-    net.lies["sport"] = lambda request, honest: (
-        Response(status=status) if request.path == BRANCH_PATH else honest
-    )
+    refusal = replace(nothing_at(BRANCH_PATH), status=status)
+    net.lies["sport"] = lambda request, honest: refusal if request.path == BRANCH_PATH else honest
     net.blocked.clear()
     net.wait(120)
     assert net.peers[OWNER].asked.count(("sport", BRANCH_PATH)) == 1

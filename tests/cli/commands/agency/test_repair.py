@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 
 from cli.commands.auditor.fork_verdict import branch_row
+from ledger.governance.events import card_in
+from node.admin.cards import read_entry_file
 from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
 from tests.support.agencies import PASSPHRASE, Nodes
+from tests.support.memory_ledger import key
 from tests.support.operator_commands import ask, founded, registrar, say
 from tests.support.rest import at_rest
 
@@ -53,6 +56,25 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     at_rest(nodes)
     assert running.status()["era"] == 2
     ask("repair", "open", entry, "--dir", district.directory, code=2)
+
+
+@pytest.mark.slow
+def test_the_root_key_signs_only_what_was_shown(tmp_path: Path, nodes: Nodes) -> None:
+    """The plan, the offline step and --yes all show each key of the card, and each revocation."""
+    district = founded(tmp_path)["district"]
+    nodes.serve(district).stop()
+    revoked = key("somebody").public_key
+    draft = tmp_path / "era.draft"
+    here = ("--dir", district.directory)
+    decision = (*here, "--reason", "key_stolen", "--rotate", "node", "--revoke", revoked.hex())
+    screens = [
+        say("repair", "plan", *decision, "-o", draft),
+        say("repair", "sign", draft, *here, "-o", tmp_path / "unsigned", code=2),
+        say("repair", "open", *decision, "--yes"),
+    ]
+    card = card_in(read_entry_file(district.directory / "era.entry").bodies)
+    for screen in screens:
+        assert all(signed.hex() in screen for signed in (*card.signing_keys, card.sealing_key, revoked))
 
 
 def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
