@@ -405,6 +405,10 @@ class ReplicaIndex:
         """Return the copy that ends where an agency's log ends. The keys and rights in its state hold."""
         return self._current[agency].replica
 
+    def lacks_final_head(self, agency: str) -> bool:
+        """Return whether a roster ends an agency's log at a state that is not stored yet."""
+        return agency in self._current and self._current[agency].lacks_final_head
+
     def is_gone(self, agency: str) -> bool:
         """Return whether a roster has dropped an agency, and its log is stored up to the final head."""
         return agency in self._current and self._current[agency].is_gone
