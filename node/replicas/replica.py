@@ -345,8 +345,8 @@ agency opens an era only in an emergency, and each era slows down every lookup i
 class _CurrentLog:
     """What the event loop needs of an agency's standing, because it cannot ask the database."""
 
-    replica: Replica
-    """The copy that ends where the log ends."""
+    replica: Replica | None
+    """The copy that ends where the log ends; None for the era that this node writes."""
     void: frozenset[Origin]
     """The stored eras whose main branch is void."""
     named_era: int
@@ -403,7 +403,9 @@ class ReplicaIndex:
 
     def newest(self, agency: str) -> Replica:
         """Return the copy that ends where an agency's log ends. The keys and rights in its state hold."""
-        return self._current[agency].replica
+        replica = self._current[agency].replica
+        assert replica is not None, "only the own log has no copy"
+        return replica
 
     def lacks_final_head(self, agency: str) -> bool:
         """Return whether a roster ends an agency's log at a state that is not stored yet."""
@@ -419,8 +421,8 @@ class ReplicaIndex:
         origin = Origin(self._ledger, agency, standing.end.era)
         replica = self.of(origin)
         is_main = standing.log is None or (standing.log.reader.name == MAIN and not standing.is_at_final_head)
-        if replica is None or not is_main:
-            replica = Replica(self._database, self._store, standing.state or self._logs.empty(origin))
+        if replica is not None and not is_main and standing.state is not None:
+            replica = Replica(self._database, self._store, standing.state)
         end = standing.limits.end
         self._current[agency] = _CurrentLog(
             replica=replica,
