@@ -21,7 +21,7 @@ from typing import Any
 from ledger.crypto import VerifyMany, verify_many
 from ledger.errors import Malformed, Violation
 from ledger.forks.standing import RosterLimits
-from ledger.governance.authorization import SignedCard
+from ledger.governance.authorization import SignedCard, cards_by_hash
 from ledger.governance.roster import (
     Roster,
     members_of,
@@ -210,7 +210,7 @@ def open_agencies(
 def cards_of(agencies: Iterable[AgencyVerifier]) -> dict[bytes, SignedCard]:
     """Return all cards (records of an agency's keys) by record hash. The verifiers must have run."""
     logs = [log for agency in agencies for log in agency.logs]
-    return {placed.hash: placed for log in logs for placed in log.own_cards()}
+    return cards_by_hash(placed for log in logs for placed in log.own_cards())
 
 
 def cards_for(

@@ -197,9 +197,10 @@ class ForkPulls:
         Return whether new leaves were stored.
         """
         forks, copies = self._replicas.forks, self._replicas.index
-        if fork_point.evidence is None:
-            if fork_point.parent == MAIN:
+        if not fork_point.is_new_branch and fork_point.parent == MAIN:
+            with suppress(Refused):  # an invalid leaf goes on a side branch, because a repair may close it
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
+        elif not fork_point.is_new_branch:
             parent = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
             return await self._extend_branch(ask, parent, parent.append_leaves, branch, fork_point.claims)
         if fork_point.start == 0 and opening is None:
@@ -222,9 +223,7 @@ class ForkPulls:
         copy = self._replicas.replica_of(origin)
         if copy is None:  # only this node itself continues its own log
             return False
-        with suppress(Refused):  # the leaf breaks a rule: only a side branch may have it
-            return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
-        return False
+        return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
 
     async def _extend_branch(
         self,
@@ -250,7 +249,7 @@ class ForkPulls:
         """
         versions = await self._run_in_db_thread(self._replicas.certification.later_versions, note)
         certified = await ask(lambda: pull_certified(origin, versions, branch))
-        await self._run_in_db_thread(self._replicas.add_cosigned, origin, [*certified, note])
+        await self._run_in_db_thread(self._replicas.add_cosigned, origin, [note, *certified])
 
 
 async def _try_all(steps: Iterable[Callable[[], Awaitable[bool]]]) -> int:

@@ -87,6 +87,6 @@ class Heads:
             return self._replicas.is_missing(origin)
         own_row = self.head_list.row(row.log)
         is_shown = own_row is not None and (own_row.size, own_row.root) == (row.size, row.root)
-        if not is_shown and self._stores.histories.holding(origin, row.size, row.root) is None:
+        if not is_shown and not self._stores.histories.is_covered(origin, row.size, row.root):
             return True
         return own_row is not None and row.certified_size > own_row.certified_size

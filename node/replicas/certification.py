@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 
 from ledger.errors import VerificationError
-from ledger.governance.authorization import PlacedCard, SignedCard
+from ledger.governance.authorization import PlacedCard, SignedCard, cards_by_hash
 from ledger.governance.quorum import counting_cards, is_certified, transition_of, witness_verifier
 from ledger.log.state import ChainState
 from ledger.origin import Origin, parse_origin
@@ -102,11 +102,11 @@ class Certification:
         """
         cards_of_logs = [state.authority.cards for state in self.states().values()]
         if cards_of_logs != self._main_cards[0]:
-            self._main_cards = cards_of_logs, {card.hash: card for cards in cards_of_logs for card in cards}
-        all_cards = self._main_cards[1]
-        for origin, name in self._store.further_branches():
-            all_cards = {**all_cards, **self._cards_of(origin, name)}
-        return all_cards
+            self._main_cards = cards_of_logs, cards_by_hash(card for cards in cards_of_logs for card in cards)
+        main = self._main_cards[1]
+        sides = (self._cards_of(origin, name) for origin, name in self._store.further_branches())
+        more = [card for cards in sides for card in cards.values() if card != main.get(card.hash)]
+        return cards_by_hash([*main.values(), *more]) if more else main
 
     def _cards_of(self, origin: str, branch: str) -> Cards:
         """Return the agency's cards (public keys) on a side branch of a forked log, by record hash."""

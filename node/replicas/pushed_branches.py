@@ -94,7 +94,7 @@ def _store_leaves(
     """Store leaves that continue or leave the branch ``parent``; return False if there is no room."""
     forks = replicas.forks
     if new.start < stores.leaves.size(str(origin), parent):
-        fork_point = ForkPoint(parent=parent, start=new.start, evidence=None)
+        fork_point = ForkPoint(parent=parent, start=new.start)
         return forks.store_branch(origin, fork_point, new, verify_many) is not None
     if parent == MAIN:
         return replicas.append_leaves(origin, new, verify_many) > 0

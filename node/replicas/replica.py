@@ -19,7 +19,6 @@ from itertools import islice, zip_longest
 
 from ledger.crypto import VerifyMany
 from ledger.errors import Malformed, MissingData, Refused, VerificationError
-from ledger.forks.branches import START
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
@@ -496,9 +495,9 @@ class ReplicaIndex:
                 "the first entry of {origin} does not state which part of the old log is kept", origin
             )
         state = self._logs.open_era(origin, reconcile.kept)
-        if reconcile.kept != START and self._logs.branches(origin.agency).holding(reconcile.kept) is None:
+        kept_era = replace(origin, era=reconcile.kept.era)
+        if not self._logs.is_covered(kept_era, reconcile.kept.size, reconcile.kept.root):
             # No dossier shows leaves beyond a checkpoint, so none could verify this era.
-            kept_era = replace(origin, era=reconcile.kept.era)
             raise MissingData("the newest entries of {origin} are still being downloaded", kept_era)
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
         return Replica(self._database, self._store, state, before=before)

@@ -156,6 +156,8 @@ class Replicas:
             return 0
         if replica is begun:  # a new roster version may have arrived since
             replica.use_rosters(self._rosters)
+            for opening in pulled.leaves[:1]:  # the source may have shown another opening before
+                self.index.begin_within_bounds(origin, opening)
         if origin.agency == self._config.agency and pulled.leaves:
             lease.store_stop_reason(
                 self._stores.database,
@@ -202,6 +204,8 @@ class Replicas:
                 raise VerificationError(
                     "expected a checkpoint of {origin}, but received a checkpoint of another log", origin
                 )
+            if self.forks.store_covering_checkpoint(note):
+                self.published.publish(origin)
             try:
                 self.certification.add_cosigned(note)
             except VerificationError:  # the checkpoint belongs to a history that is not stored

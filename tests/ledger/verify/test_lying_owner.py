@@ -18,6 +18,7 @@ from ledger.proofs.proof import verify_proof
 from ledger.tlog.merkle import leaf_hash
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit
+from ledger.verify.report import Level
 from ledger.verify.since import compare_with_earlier, states_of
 from tests.support.both_verifiers import judge
 from tests.support.forked_logs import (
@@ -46,6 +47,12 @@ def headline_since(earlier: Files, later: Files, log: Log) -> str:
     return findings_of(compare_with_earlier(old, new)).headline
 
 
+def proof_codes(log: Log, index: int, files: Files, level: Level = "leaf") -> list[str]:
+    return codes(
+        verify_proof(shown(log, index), MemorySource(files), log.world.ledger_id, verify_many, level)
+    )
+
+
 def vote(world: World, *agencies: str, **final_heads: LogEnd) -> None:
     """Add a roster version with these agencies, and let the newcomers open their logs."""
     world.next_roster({name: f"{name} root" for name in agencies}, final_heads=final_heads)
@@ -56,7 +63,7 @@ def vote(world: World, *agencies: str, **final_heads: LogEnd) -> None:
 
 def adopt(log: Log, **pins: tuple[int, bytes]) -> None:
     """Adopt the newest version, and let all its agencies cosign."""
-    log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | pins)]), hour=log.state.hour))
+    log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | pins)], by="system"), hour=log.state.hour))
     log.kept = {"checkpoint.certified": log.cosigned(log.world.roster.agencies)}
 
 
@@ -125,10 +132,10 @@ def test_a_vote_that_cuts_off_certified_entries_is_reported() -> None:
 
 
 def test_the_history_that_lost_a_vote_does_not_verify_on_its_own() -> None:
-    chosen, lost = pinned([3, 1])
+    chosen, lost = pinned([3, 0])
+    lost.take(lost.leaf(lost.private(RECORDS)))
     files = certified(tree(lost), lost) | ended_at(chosen, head_of(chosen.state), 2, dropped=True)
-    problems = judge(files, lost, "certified").problems
-    assert [problem.code for problem in problems if problem.agency == "district"] == ["log.missing"]
+    assert codes(judge(files, lost)) == proof_codes(lost, 3, files, "certified") == ["log.missing"]
 
 
 def test_a_replaced_root_key_spoils_no_verdict() -> None:
@@ -152,7 +159,7 @@ def test_a_replaced_root_key_spoils_no_verdict() -> None:
         "log/district/2/unexplained/0": sides[0].checkpoint(),
     }
     assert codes(judge(files, log)) == []
-    assert codes(verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)) == []
+    assert proof_codes(log, 3, files) == []
 
 
 @pytest.mark.parametrize("fault", ["card", "kept"])
@@ -232,3 +239,43 @@ def test_a_newer_copy_of_a_log_is_no_fork() -> None:
     assert codes(judge(tree(older, newer, shared=3), older)) == []
     [problem] = judge(tree(older) | {"log/district/1/unexplained/0": newer.checkpoint()}, older).problems
     assert (problem.code, problem.fault) == ("log.missing", "bundle")
+
+
+def test_an_old_log_key_cannot_date_a_record_back_to_before_a_theft() -> None:
+    log, side = pinned([2, 0])
+    for branch in (log, side):
+        branch.take(branch.leaf(branch.private(RECORDS)))
+    log.take(log.leaf(log.entry([Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 5))])))
+    era = reopened([log])
+    files = certified(tree(log, side, eras=(era,), shared=3), era)
+    assert proof_codes(log, 5, files) == proof_codes(side, 3, files) == ["record.proof"]
+
+
+def test_a_void_copy_of_a_card_takes_no_certificate_away() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    void = dishonest(era_after([log], end, 2), nothing(end))
+    replace_root(log, end, 2)
+    era = log.world.logs["district"] = dishonest(era_after([log], end, 2), nothing(end), by="root 2")
+    for other in log.world.logs.values():
+        adopt(other)
+    for main, side in ((era, void), (void, era)):
+        files = tree(log, eras=(main,)) | side.files(branch=leaf_hash(side.leaves[0]))
+        assert codes(judge(files, log, "certified")) == []
+
+
+def test_an_earlier_dossier_shows_that_a_whole_log_was_voted_away() -> None:
+    [log] = pinned([3])
+    earlier = certified(tree(log), log)
+    later = {name: data for name, data in earlier.items() if "/district/" not in name}
+    assert headline_since(earlier, later | ended_at(log, START, 2, dropped=True), log) == "incomplete"
+
+
+def test_two_void_openings_blame_nobody() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    rivals = [dishonest(era_after([log], end, 2, name), nothing(end)) for name in ("one", "two")]
+    piece = prove_openings(*(parse_leaf(era.leaves[0]) for era in rivals))
+    assert piece is not None
+    replace_root(log, end, 3)
+    assert codes(judge(tree(log, eras=(rivals[0],)) | {"log/district/2/evidence/0": piece}, log)) == []
