@@ -27,6 +27,9 @@ class FinalHead(NamedTuple):
     def size(self) -> int:
         return self.state[1]
 
+    def voids(self, era: int, adopted_version: int) -> bool:
+        return era > self.era and (era < self.next_era or adopted_version < self.version)
+
 
 def final_heads_in_force(agency: str, versions: list[dict[str, Any]]) -> list[FinalHead]:
     in_force: list[FinalHead] = []

@@ -65,10 +65,18 @@ class BranchVerifier:
                 return leaves[0]
         return b""
 
+    def claimed_size(self) -> int:
+        """Return s of section 12, or 0 if there is none."""
+        try:
+            _, size, _, (text, _) = parse_checkpoint(self.read("checkpoint") or b"")
+        except Bad:
+            return 0
+        return size if text.count("\n") == 3 else 0
+
     def keeps(self) -> Head | None:
         """Return the head that the opening keeps, or None if the opening cannot be read."""
         try:
-            size = parse_checkpoint(self.read("checkpoint") or b"")[1]
+            size = self.claimed_size()
             need(size)
             broken, leaf = self.state.copy().step(self.first_leaf(size))
             need(not broken & {"entry.root", "entry.signature"})
