@@ -22,7 +22,7 @@ from node.admin.backup import backups_in
 from node.directory.config import is_url
 from node.directory.stored_passphrase import stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE
-from node.service.notes import BackupNote
+from node.store.notes import BackupNote
 from pledger.base import system
 from pledger.base.files import (
     PUBLIC_MODE,

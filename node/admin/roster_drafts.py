@@ -6,12 +6,14 @@ nothing until enough agencies have signed it (``node.admin.roster_votes``).
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ledger.errors import Malformed, MissingData
+from ledger.errors import Malformed
+from ledger.forks.final_head import check_next_era
+from ledger.governance.quorum import only_drops
 from ledger.governance.roster import (
     RECOVERY_BELOW,
     ROSTER_BYTES_MAX,
@@ -23,17 +25,12 @@ from ledger.governance.roster import (
     parse_roster,
 )
 from ledger.json_reader import parse_json
-from ledger.origin import Head, Origin
 from ledger.records.retention import shortenings
 from ledger.schema.record_types import COUNTRIES, default_schema_json
 from node.admin.agency import PublicFile
 from node.directory.rosters import ROSTER_DIRECTORY
 from pledger.base.files import is_file, read_file
-from pledger.client.http_client import HttpClient
-from pledger.dossier.archive import eras_of
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
-from pledger.protocol.procedures import fetch_checkpoint
 
 NEEDED_KINDS = (
     *("enrolment", "transfer", "subject_result", "notice", "family_key", "handover", "alias", "consent"),
@@ -70,16 +67,6 @@ class DraftChanges:
         return {file.agency: file.url for file in self.public if file.url}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class LogEndQuery:
-    """Where to look up the final size and root hash of a log that the next roster ends."""
-
-    url: str
-    """The node's address."""
-    last_eras: Mapping[str, int] = field(default_factory=dict)
-    """Agency to the last era that counts, if a thief has opened later eras of the agency's log."""
-
-
 def first_roster(changes: DraftChanges) -> Roster:
     """Build the first roster (list of agencies) of a new ledger; raise `Usage` for conflicting inputs."""
     ledgers = sorted({file.ledger for file in changes.public})
@@ -102,12 +89,12 @@ def first_roster(changes: DraftChanges) -> Roster:
 
 
 def next_roster(
-    versions: Sequence[Roster], changes: DraftChanges, leaving: Sequence[str], place: LogEndQuery
+    versions: Sequence[Roster], changes: DraftChanges, leaving: Sequence[str], end_of: Callable[[str], LogEnd]
 ) -> Roster:
     """Build the roster version that follows ``versions``; raise `Usage` if the changes do not fit.
 
-    The agencies in ``leaving`` are removed. The node at ``place`` says where the logs of removed agencies
-    end, and the logs of agencies with a new root key.
+    The agencies in ``leaving`` are removed. ``end_of`` returns where the log of an agency ends that is
+    removed or has a new root key.
     """
     before = versions[-1]
     if foreign := sorted({file.ledger for file in changes.public} - {before.ledger}):
@@ -140,12 +127,28 @@ def next_roster(
         prev=before.hash,
         recovery_key=recovery if len(agencies) < RECOVERY_BELOW else None,
         last_write_day=before.last_write_day if changes.last_write_day is None else changes.last_write_day,
-        final_heads={name: _fetch_log_end(Origin(before.ledger, name), versions, place) for name in ended},
+        final_heads={name: end_of(name) for name in ended},
     )
     roster = parse_roster(raw)
     check_successor(versions, roster)
     check_recovery_handover(versions, roster)
+    check_draft(before, roster)
     return roster
+
+
+def check_draft(before: Roster, roster: Roster) -> None:
+    """Raise an error for a version that nobody should draft or sign, although it would be valid.
+
+    If a version adds or replaces a key, each log needs the old quorum once more. An agency that the same
+    version removes could then block all logs for ever.
+    """
+    if before.agencies.keys() - roster.agencies.keys() and not only_drops(before, roster):
+        raise Usage(
+            "a version of the roster cannot both remove an agency, and add an agency or replace a root key: "
+            "draft two versions, one after the other"
+        )
+    for name, end in roster.final_heads.items():
+        check_next_era(name, end)
 
 
 def check_recovery_handover(earlier: Sequence[Roster], roster: Roster) -> None:
@@ -235,24 +238,3 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
             "a ledger of one or two agencies needs a --recovery-key, or else a lost root key could never be "
             "replaced: create one with pledger roster recovery-key"
         )
-
-
-def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> LogEnd:
-    """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
-
-    The agencies that sign the roster compare this end with their copies. Nothing that the agency has
-    written after this end counts. An agency that only replaces its root key continues in a new era, whose
-    number is higher than any that the node has seen.
-    """
-    with HttpClient(place.url) as client:
-        newest = eras_of(HttpSource(client), first, versions)[-1].era
-        origin = replace(first, era=place.last_eras.get(first.agency, newest))
-        fetched = client.run(fetch_checkpoint(origin))
-    if fetched is None:
-        raise MissingData(
-            "{url} has no checkpoint of {origin}: name a node that has one with --head-from",
-            url=place.url,
-            origin=origin,
-        )
-    head = Head(origin.era, fetched[1].size, fetched[1].root)
-    return LogEnd(head=head, next_era=max(newest, origin.era) + 1)

@@ -31,6 +31,7 @@ from node.gossip.clock_check import NodeClock
 from node.gossip.head_server import HeadServer
 from node.gossip.peer_client import PeerClient
 from node.gossip.pull_schedule import Backoff, loop_time, retry_after_s
+from node.own_log.gate import Action
 from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good
 from node.replicas.replicas import Replicas
@@ -176,7 +177,7 @@ class CosignatureCollector:
         loop, and ``now_s`` the time for the cosignature.
         """
         published = self._replicas.published.checkpoint(self._own.origin)
-        if published is None or not self._replicas.newest or self._own.waiting is not None:
+        if published is None or not self._replicas.newest or not self._own.gate.allows(Action.CERTIFY):
             return None
         adopted = self._own.sequencer.state.authority.adopted_at(published[1].size)
         self.witnesses = self._find_witnesses(adopted)

@@ -44,6 +44,7 @@ ELSEWHERE = {
 AFTER_TROUBLE = {
     "repair show": "no fork of",
     "repair export": "no fork of",
+    "roster leave": "is the only agency",
 }
 """Commands for a trouble that this ledger does not have, and how they say so."""
 

@@ -380,8 +380,10 @@ def test_a_signed_era_waits_at_the_start_while_the_other_copy_answers(drill: Dri
 def test_an_agency_that_leaves(drill: Drill) -> None:
     """Its clerks still read all, also after a dead disk, and new marks are refused as final."""
     draft, server, clerk = drill.folder / "roster.json", drill.server, drill.clerks[0]
-    sport = ("--dir", drill.agencies["sport"].directory)
-    ask("roster", "draft", "--next", "--leave", "district", *sport, "-o", draft)
+    own = ("--dir", server.agency.directory)
+    ask("roster", "leave", *own)
+    drill.check_readable()
+    ask("roster", "draft", "--next", "--leave", "district", *own, "-o", draft)
     for name in set(NAMES) - {"district"}:
         here, signature = ("--dir", drill.agencies[name].directory), drill.folder / f"{name}.sig"
         assert "This is final" in say("roster", "sign", draft, *here, "-o", signature)

@@ -29,9 +29,9 @@ from ledger.governance.roster import format_roster, parse_roster
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.admin.backup import back_up
 from node.admin.signed_drafts import note_draft
-from node.service import notes
 from node.service.folder import SORTS, Remedy, Sort, files_in, sort_of
 from node.service.scrubbing import ROUND_S, Scrubbing
+from node.store import notes
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.clerks import Clerk, clerk_of, stopped_node
 from tests.support.damaged_bytes import flip_bit
@@ -161,6 +161,7 @@ def put_drafts(agency: Agency) -> None:
         path.parent.mkdir()
         path.write_bytes(raw)
         path.with_suffix(".note").write_bytes(agency.world.sign_roster(draft, ["district"]))
+    notes.write_note(agency.directory / "votes/paused.note", notes.VoteNote(version=1, ends={}))
     note_draft(
         [agency.directory / "signed-drafts.txt"], first.agencies["district"], draft, may_overrule=False
     )

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from ledger.crypto import SigningKey
 from node.service.node import Node
-from node.service.notes import SCRUB_FILE, ScrubNote, write_note
+from node.store.notes import SCRUB_FILE, ScrubNote, write_note
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import ask_digest

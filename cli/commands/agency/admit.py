@@ -12,7 +12,7 @@ import click
 
 from cli.commands.agency.agency_prompts import node_passphrase, unlock_agency_root, warn_of_ending_rights
 from cli.commands.agency.new_agency import ask_networks, ask_school_details
-from cli.commands.agency.roster_text import describe_changes, members_table, show_ballot, voters_text
+from cli.commands.agency.roster_text import describe_changes, describe_members, show_ballot, voters_text
 from cli.terminal import output
 from cli.terminal.options import (
     ISO_DATE,
@@ -346,7 +346,7 @@ def _admit_agencies(
     urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
     known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
     networks = ask_networks(config.url, urls, known)
-    output.remark_parts(*describe_changes(before, draft), members_table(draft), *_warnings(plan))
+    output.remark_parts(*describe_changes(before, draft), *describe_members(draft), *_warnings(plan))
     if voting.target is None:
         check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
         root = unlock_agency_root(config.directory, voting.root_key_file, root_passphrase_file)

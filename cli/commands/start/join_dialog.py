@@ -22,7 +22,7 @@ from cli.commands.agency.new_agency import (
     plan_new_agency,
     sheet_of,
 )
-from cli.commands.agency.roster_text import describe_changes, members_table
+from cli.commands.agency.roster_text import describe_changes, describe_members
 from cli.terminal import output
 from cli.terminal.options import dir_words, now
 from cli.terminal.prompts import check_wanted, take_passphrase
@@ -151,7 +151,7 @@ def _accept(
     """Show the roster that the agencies voted for, ask for confirmation, and open the agency's log."""
     newest = ledger.rosters[-1]
     changes = [line for pair in joining.unseen_versions(config, ledger) for line in describe_changes(*pair)]
-    output.remark_parts(*changes, members_table(newest))
+    output.remark_parts(*changes, *describe_members(newest))
     if newest.recovery_key is not None:
         question = say("Check code of the recovery key, as its holder reads it to you")
         heard = admission.recovery_code or output.ask_line(question)

@@ -342,7 +342,7 @@ def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path:
     (district, sport, _), keys = three, three[0].directory / "keys"
     (_, lyceum), (_, college) = applicant(district, "lyceum"), applicant(district, "college")
     second_stick = shutil.copy(keys / "root.key", tmp_path)
-    district.say("admit", lyceum, "--yes")
+    assert "Root key of lyceum: " in district.say("admit", lyceum, "--yes")
     district.say("admit", lyceum, "--yes")
     assert "never expires" in district.say("admit", college, "--yes", "--root-key", second_stick, code=4)
     (district.directory / "signed-drafts.txt").unlink()

@@ -1,4 +1,4 @@
-"""Reads and writes the small files in which a node notes the last backup, the scrubbing and the last alarm.
+"""Reads and writes the small files that note the last backup, the scrubbing, the last alarm and a vote.
 
 A note is a line of JSON, and a line with the SHA-256 of the first line. No note has secrets of the node or
 personal data, and the node runs without any of them.
@@ -70,7 +70,18 @@ class NotifiedNote:
     """Why the last call of the program failed; empty if it did not."""
 
 
-Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VoteNote:
+    """The logs that the agency has voted to end in a roster version."""
+
+    version: int
+    ends: dict[str, list[int]]
+    """Era and size of each final head, by agency."""
+    reviewed: str = ""
+    """The hash of the draft, in hex, once the operator has seen what it cuts off."""
+
+
+Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote, VoteNote)
 
 
 def write_note(path: Path, note: Note) -> None:
