@@ -112,11 +112,9 @@ class Standing:
     def _is_void(self, branch: BranchVerifier) -> bool:
         if any(map(branch.has, self.final_history)):
             return False
-        return any(
-            branch.era < head.next_era or branch.whos[1].roster["version"] < head.version
-            for head in self.final_heads
-            if branch.era > head.era
-        )
+        roster = branch.whos[1].roster
+        adopted_version = roster["version"] if roster else 0
+        return any(head.voids(branch.era, adopted_version) for head in self.final_heads)
 
     def _sort_certified_states(self) -> None:
         for branch in self.proven:

@@ -265,7 +265,7 @@ class BranchVerifier:
         ledger = self.origin.split("/")[0]
         if not card or card["number"] != number or card["origin"].split("/")[:2] != [ledger, name]:
             return None
-        return card["witness_key"] if card["author"] == roster["roots"][name] else None
+        return card["witness_key"] if roster["roots"][name] in card["authors"] else None
 
 
 def card_of(state: LogPrefix) -> Any:

@@ -105,9 +105,7 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
     ]
     for agent in agents:
         agent.read()
-    cards = {
-        card["record_hash"]: card for agent in agents for log in agent.logs for card, _ in log.state.who.cards
-    }
+    cards = available_cards(agents)
     problems = [(code, None, None, "bundle") for code in codes]
     for agent in agents:
         agent.judge(cards, level)
@@ -116,6 +114,17 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
             problems.append((code, log, index, fault))  # type: ignore[arg-type]
     problems += [("log.missing", origin, None, "bundle") for origin in outdated(agents, versions, cards)]  # type: ignore[misc]
     return report(problems, agents)
+
+
+def available_cards(agents: list[AgencyReading]) -> dict[bytes, dict[str, Any]]:
+    """Return the cards by record hash, each with the authors of all entries that have it."""
+    cards: dict[bytes, dict[str, Any]] = {}
+    logs = [log for agent in agents for log in agent.logs]
+    for log in logs:
+        for card, _ in log.state.who.cards:
+            known = cards.setdefault(card["record_hash"], card | {"authors": set()})
+            known["authors"].add(card["author"])
+    return cards
 
 
 def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards: Any) -> set[str]:
