@@ -30,7 +30,7 @@ from ledger.governance.events import Card, card_in, parse_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import Leaf
 from ledger.origin import Origin, parse_origin
-from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
+from ledger.tlog.checkpoint import Checkpoint, check_no_extensions, parse_checkpoint
 from ledger.tlog.cosignature import cosigners
 from ledger.tlog.merkle import (
     HASH_BYTES,
@@ -223,8 +223,7 @@ def _checkpoint(raw: bytes) -> Checkpoint:
     Extension lines could make the checkpoint larger than a piece of evidence may be.
     """
     checkpoint = parse_checkpoint(parse_note(raw).text)
-    if checkpoint.extensions:
-        raise Malformed("extension lines are not allowed in this ledger's checkpoints")
+    check_no_extensions(checkpoint)
     return checkpoint
 
 

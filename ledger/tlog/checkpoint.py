@@ -104,6 +104,15 @@ def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, No
     return checkpoint, note
 
 
+def check_no_extensions(checkpoint: Checkpoint) -> None:
+    """Raise `Malformed` if a checkpoint has extension lines, which C2SP allows and a ledger does not.
+
+    They would not fit into the evidence of a fork, and each cosignature would be checked over them.
+    """
+    if checkpoint.extensions:
+        raise Malformed("extension lines are not allowed in this ledger's checkpoints")
+
+
 def parse_size(text: str) -> int:
     """Parse a decimal number; raise `Malformed` above 2^63-1.
 

@@ -114,7 +114,7 @@ def audit(
         agency.judge(level or report.default_level(rosters), witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
-    outdated, hints = outdated_logs(agencies, cards, witnesses)
+    outdated, hints = outdated_logs(agencies, cards)
     problems += outdated
     warnings += hints
     warnings += _unread_warnings(names, rosters, agencies)

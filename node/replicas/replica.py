@@ -24,7 +24,7 @@ from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
 from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
 from ledger.origin import ERAS_AHEAD_MAX, Origin
-from ledger.tlog.checkpoint import Checkpoint, open_checkpoint
+from ledger.tlog.checkpoint import Checkpoint, check_no_extensions, open_checkpoint
 from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
 from ledger.tlog.note import NoteVerifier, keep_lines
 from ledger.tlog.tiles import TILE_WIDTH, Tile, bundles_of
@@ -204,6 +204,7 @@ class Replica:
         if key is None:
             raise MissingData("the first entry of {origin} has not been received yet", self.origin)
         checkpoint, note = open_checkpoint(pulled.note, key)
+        check_no_extensions(checkpoint)
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
             self._store_leaves(leaves, checkpoint, keep_lines(note, key), in_transaction)
@@ -267,8 +268,8 @@ class Replica:
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
-        Raise `Refused` if a leaf of the main branch breaks a rule, and `MissingData` if a verdict needs data
-        that is not stored.
+        Raise `Refused` if an opening or a leaf of the main branch breaks a rule, and `MissingData` if a
+        verdict needs data that is not stored.
         """
 
         def is_seen(entry_id: bytes) -> bool:
@@ -277,7 +278,7 @@ class Replica:
         state, judged = extend(state, raws, is_seen, check_signatures)
         violations = [violation for leaf in judged for violation in leaf.violations]
         refusals = [violation for violation in violations if violation.rule.error is not MissingData]
-        if refusals and self.branch == MAIN:
+        if refusals and (self.branch == MAIN or refusals[0].index == 0):
             raise Refused(tuple(refusals))
         if len(violations) > len(refusals):
             raise MissingData(str(next(violation for violation in violations if violation not in refusals)))

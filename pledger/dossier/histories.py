@@ -16,6 +16,7 @@ from ledger.log.state import ChainState, JudgedLeaf, extend
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.merkle import (
+    EMPTY_ROOT,
     HASH_BYTES,
     LEVEL_BITS,
     check_consistency,
@@ -86,8 +87,10 @@ class PublishedBranch:
         """Return whether the first ``size`` leaves have this root. No tiles are read if ``size`` is the whole
         branch."""
         end = self.checkpoint
-        if size >= end.size or not size:
-            return not size or (size, root) == (end.size, end.root)
+        if not size:
+            return root == EMPTY_ROOT
+        if size >= end.size:
+            return (size, root) == (end.size, end.root)
         own_root = root_at(self.reader, size)
         try:
             check_consistency(

@@ -114,6 +114,12 @@ def _judge_entry(entry: Entry, rosters: Sequence[Roster]) -> str:
     crypto.check_signature(*entry.signed_message)
     if not entry.bodies or records_root(list(map(public_hash, entry.bodies))) != header.records_root:
         raise VerificationError("the entry was changed after it was signed")
+    if header.author != rosters[-1].agencies.get(header.agency):
+        raise MissingData(
+            "the entry is signed by a former root key of {agency}, so it counts only if it is in the log: "
+            "verify the whole ledger",
+            header.agency,
+        )
     return Sentence(
         "an entry signed by a root key of {agency}. Whether it is in the log was not checked",
         header.agency,

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from cli.commands.auditor.trust import TrustAnchor
 from cli.terminal import output
 from ledger.errors import VerificationError
 from ledger.forks.evidence import Fork, SuspectKeys, accused_key, check_evidence, parse_evidence
 from ledger.origin import Origin
 from ledger.verify.ledger import open_agencies
-from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import is_file
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import open_source
@@ -28,9 +28,9 @@ _STATUSES = {"part": "kept", "open": "unresolved", "ended": "cut off by roster",
 """Readable names for the values of `ledger.forks.standing.BranchStatus`, which ``--json`` keeps."""
 
 
-def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
+def verify_evidence(raw: bytes, keys: str, trust: TrustAnchor) -> None:
     """Check the evidence of a fork with the agencies' keys at ``keys``, and print the verdict."""
-    fork = check_evidence(raw, suspects_of(keys, ledger_id, parse_evidence(raw).origin))
+    fork = check_evidence(raw, suspects_of(keys, trust, parse_evidence(raw).origin))
     output.show(
         {"verdict": "proven", "bytes": len(raw), **fork_value(fork)},
         f"PROVEN: {explanation(fork)}",
@@ -38,7 +38,7 @@ def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
     )
 
 
-def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
+def suspects_of(keys: str, trust: TrustAnchor, origin: Origin) -> SuspectKeys:
     """Return the log keys and root keys that could have signed a fork of ``origin``.
 
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
@@ -46,10 +46,9 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
     if is_file(Path(keys) / "node.toml"):
         from node.admin.forks import stored_suspects
 
-        return stored_suspects(Path(keys), ledger_id, origin)
+        return stored_suspects(Path(keys), trust.ledger_id, origin)
     with open_source(keys) as source:
-        rosters = read_checked_rosters(source, ledger_id)
-        agencies = open_agencies(source, ledger_id, rosters, verify_many)
+        agencies = open_agencies(source, trust.ledger_id, trust.rosters_in(source), verify_many)
         for agency in agencies:
             if agency.origin(origin.era) == origin:
                 agency.run()

@@ -13,7 +13,7 @@ from cli.terminal.options import HEX32, default_directory
 from cli.terminal.own_node import POLL_S, await_own_node
 from ledger.errors import MissingData
 from ledger.governance.roster import Roster
-from ledger.log.layout import LogPath, read_file
+from ledger.log.layout import LogPath, Source, read_file
 from ledger.origin import parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
@@ -21,7 +21,6 @@ from ledger.tlog.proof import parse_proof
 from ledger.verify.report import Report, with_problem
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import is_present
-from pledger.dossier.addresses import open_source
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.invitation import (
@@ -49,13 +48,14 @@ class TrustAnchor:
     own_folder: Path | None = None
     """The workspace or agency directory that supplied id and invitation, if the user gave neither."""
 
-    def rosters_at(self, place: str) -> list[Roster]:
-        """Return the roster versions at ``place``; raise `LedgerError` unless they are the trusted
-        ledger's."""
-        with open_source(place) as source:
-            if self.invitation is None:
-                return read_checked_rosters(source, self.ledger_id)
-            return self.invitation.read_rosters(source)
+    def rosters_in(self, source: Source) -> list[Roster]:
+        """Return the roster versions in ``source``; raise `LedgerError` unless they are the trusted ledger's.
+
+        A verdict must rest on these very versions, because a server may answer otherwise the second time.
+        """
+        if self.invitation is None:
+            return read_checked_rosters(source, self.ledger_id)
+        return self.invitation.read_rosters(source)
 
     def applied_to(self, report: Report) -> Report:
         """Return the report, with a further problem if its rosters lack the version of the invitation."""

@@ -54,12 +54,6 @@ class PublicLog:
         eras = self.agency.counted()
         return any((problem.index or 0) < size for log, size in eras for problem in log.problems())
 
-    def is_certified(self, place: Place) -> bool:
-        """Return whether a quorum has cosigned the entry at ``place``, and no other history of the log."""
-        standing = self.agency.standing
-        [branch] = [log for log, _ in self.agency.counted() if log.origin.era == place.era]
-        return place.index < standing.certified_size(branch) and not standing.contradicted
-
     def broken(self) -> dict[Place, str]:
         """Return the problems of single entries, by the place of the entry."""
         return {
@@ -93,7 +87,7 @@ def read_log(
 
     Leaves that break a rule are part of the log, but have no effect. If no history of the log is valid,
     raises `MissingData` if files are missing, else `VerificationError` or `Malformed`.
-    `PublicLog.is_certified` needs ``with_cosignatures``, which reads the other agencies' logs too.
+    `AgencyVerifier.is_certified_at` needs ``with_cosignatures``, which reads the other logs too.
     """
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
@@ -105,7 +99,7 @@ def read_log(
     verifier.run()
     verifier.certify(cards_for(verifier, agencies, with_cosignatures=with_cosignatures))
     state = verifier.standing.state
-    if state is None:
+    if state is None or verifier.standing.lacks_final_head:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
         is_absent = all(log.checkpoint is None for log in verifier.logs)
         if not broken or (broken[0].code == "log.missing" and is_absent):

@@ -16,8 +16,9 @@ from ledger.log.state import head_of
 from ledger.origin import Head, Place
 from ledger.proofs.proof import verify_proof
 from ledger.tlog.merkle import leaf_hash
+from ledger.tlog.tiles import encode_bundle
 from ledger.verify.findings import findings_of
-from ledger.verify.ledger import audit
+from ledger.verify.ledger import audit, verify
 from ledger.verify.report import Level
 from ledger.verify.since import compare_with_earlier, states_of
 from tests.support.both_verifiers import judge
@@ -32,6 +33,7 @@ from tests.support.forked_logs import (
     work,
 )
 from tests.support.ledger_files import ALL, certified, codes, ended_at, evidence_of, pinned, tree
+from tests.support.lying import TwoFacedServer, adopt, expel, vote
 from tests.support.memory_ledger import Files, Log, MemorySource, World
 from tests.support.record_proofs import RECORDS, shown
 from tests.support.roster_versions import small_schema
@@ -51,20 +53,6 @@ def proof_codes(log: Log, index: int, files: Files, level: Level = "leaf") -> li
     return codes(
         verify_proof(shown(log, index), MemorySource(files), log.world.ledger_id, verify_many, level)
     )
-
-
-def vote(world: World, *agencies: str, **final_heads: LogEnd) -> None:
-    """Add a roster version with these agencies, and let the newcomers open their logs."""
-    world.next_roster({name: f"{name} root" for name in agencies}, final_heads=final_heads)
-    for log in world.logs.values():
-        if not log.leaves:
-            log.take(log.leaf(log.opening()))
-
-
-def adopt(log: Log, **pins: tuple[int, bytes]) -> None:
-    """Adopt the newest version, and let all its agencies cosign."""
-    log.take(log.leaf(log.entry([log.adopt(cards=log.pins() | pins)], by="system"), hour=log.state.hour))
-    log.kept = {"checkpoint.certified": log.cosigned(log.world.roster.agencies)}
 
 
 def founder(*others: str) -> Log:
@@ -279,3 +267,92 @@ def test_two_void_openings_blame_nobody() -> None:
     assert piece is not None
     replace_root(log, end, 3)
     assert codes(judge(tree(log, eras=(rivals[0],)) | {"log/district/2/evidence/0": piece}, log)) == []
+
+
+def test_a_server_cannot_blame_an_honest_repair_in_the_second_reading() -> None:
+    kept, closed = pinned([2, 1])
+    era = reopened([kept, closed], kept=head_of(kept.state))
+    files = certified(tree(kept, closed, eras=(era,), shared=3), era)
+    assert codes(judge(files, era)) == []
+    path = f"log/district/1/branch/{leaf_hash(closed.leaves[3]).hex()}/tile/entries/000.p/4"
+    for count in range(4):
+        report = verify(
+            TwoFacedServer(files, path, encode_bundle(kept.leaves[:4]), count), era.world.ledger_id
+        )
+        assert [problem.code for problem in report.problems if problem.fault == "owner"] == []
+
+
+def test_a_void_era_is_no_rewrite_of_the_true_era() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    void = dishonest(era_after([log], end, 2, "thief"), nothing(end))
+    replace_root(log, end, 2)
+    honest = dishonest(era_after([log], end, 2), nothing(end, reason_code="root_changed"), by="root 2")
+    earlier = certified(tree(log, eras=(honest,)), honest)
+    assert headline_since(earlier, tree(log), log) == "incomplete"
+    assert headline_since(earlier, tree(log, eras=(void,)), log) == "incomplete"
+
+
+def test_a_contradicting_checkpoint_of_an_earlier_dossier_stays_reported() -> None:
+    log, side = pinned([2, 1])
+    later = certified(tree(log), log)
+    earlier = later | {"log/district/1/unexplained/0": side.checkpoint()}
+    assert codes(judge(earlier, log)) == ["log.unexplained"]
+    assert headline_since(earlier, later, log) != "verified"
+
+
+def test_an_added_era_of_a_replaced_key_hides_no_evidence() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    junk = dishonest(era_after([log], end, 3, "thief"), nothing(Head(1, 9, bytes(32))))
+    replace_root(log, end, 2)
+    era = dishonest(era_after([log], end, 2), nothing(end, reason_code="root_changed"), by="root 2")
+    end = head_of(era.state)
+    rivals = [dishonest(era_after([era], end, 3, name), nothing(end), by="root 2") for name in ("one", "two")]
+    piece = prove_openings(*(parse_leaf(rival.leaves[0]) for rival in rivals))
+    files = certified(tree(log, eras=(era,)), era) | {"log/district/3/evidence/0": piece or b""}
+    assert headline(files, log) == "forked"
+    assert headline(files | junk.files(), log) == "forked"
+
+
+def test_the_proof_of_a_moved_entry_is_certified_with_its_repair() -> None:
+    kept, closed = pinned([2, 0])
+    closed.take(closed.leaf(closed.private(RECORDS)))
+    era = reopened([kept, closed], kept=head_of(kept.state))
+    files = certified(tree(kept, closed, eras=(era,), shared=3), era)
+    assert proof_codes(closed, 3, files) == proof_codes(era, 1, files, "certified") == []
+    assert proof_codes(closed, 3, files, "certified") == []
+
+
+def test_a_proof_and_a_dossier_agree_on_the_entries_that_a_vote_has_kept() -> None:
+    [log] = pinned([0])
+    log.take(log.leaf(log.private(RECORDS)))
+    files = expel(log)
+    assert codes(judge(files, log, "certified")) == []
+    assert proof_codes(log, 3, files, "certified") == []
+
+
+def test_an_old_log_key_cannot_make_a_late_entry_of_what_a_vote_has_cut_off() -> None:
+    log, side = pinned([2, 0])
+    end = head_of(cut(log, 4).state)
+    side.take(side.leaf(parse_leaf(log.leaves[4]).entry))
+    replace_root(log, end, 2)
+    era = dishonest(era_after([log], end, 2), nothing(end, reason_code="root_changed"), by="root 2")
+    assert codes(judge(certified(tree(log, eras=(era,)), era), log)) == []
+    assert codes(judge(certified(tree(log, side, eras=(era,), shared=3), era), log)) == []
+
+
+def test_a_leaf_beyond_the_final_head_takes_no_quorum_away() -> None:
+    [log] = pinned([1])
+    assert judge(expel(log), log, "certified").rests_on == "quorum"
+    log.append(log.leaf(log.entry([log.adopt(version=9, hash=bytes(32))])))
+    report = judge(tree(log), log, "certified")
+    assert (report.verdict, report.rests_on) == ("verified", "quorum")
+
+
+def test_a_server_cannot_make_a_fork_of_an_older_checkpoint() -> None:
+    [log] = pinned([2])
+    name = leaf_hash(log.leaves[0])
+    files = tree(log) | cut(log, 4).files(branch=name) | cut(log, 3).files(branch=name)
+    server = TwoFacedServer(files, f"log/district/1/branch/{name.hex()}/checkpoint", log.checkpoint(4), 1)
+    assert codes(verify(server, log.world.ledger_id)) == ["log.missing"]

@@ -1,0 +1,67 @@
+"""A family's file and an operator's file get no better verdict than the log behind them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pytest
+
+from cli.commands.auditor.file_verdict import _judge_entry
+from cli.commands.auditor.saved_verdict import judge_saved
+from ledger.errors import LedgerError
+from ledger.log.state import head_of
+from ledger.proofs.inventory import SavedRecords
+from ledger.proofs.record_proof import parse_record_proof
+from ledger.tlog.tiles import encode_bundle
+from ledger.verify.ledger import quiet
+from ledger.verify.rosters import read_checked_rosters
+from tests.support.forked_logs import replace_root
+from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
+from tests.support.lying import TwoFacedServer
+from tests.support.memory_ledger import Log, MemorySource, record
+from tests.support.record_proofs import RECORDS, shown
+
+
+def is_saved_file_verified(log: Log, index: int, source: MemorySource) -> bool:
+    proof = parse_record_proof(shown(log, index))
+    saved = SavedRecords(records={proof.record_hash: record()}, proofs={proof.record_hash: proof})
+    rosters = read_checked_rosters(source, log.world.ledger_id)
+    with suppress(LedgerError):
+        return judge_saved({"saved.json": saved}, source, rosters, quiet, None).is_certified
+    return False
+
+
+def test_a_server_without_any_key_cannot_slip_a_record_into_the_second_reading() -> None:
+    log, forged = pinned([1, 0])
+    forged.append(forged.leaf(forged.private(RECORDS, by="stranger")))
+    forged.log_key_name = "stranger"
+    files = certified(tree(log), log)
+    assert not is_saved_file_verified(forged, 3, MemorySource(files))
+    for count in range(4):
+        server = TwoFacedServer(
+            files, "log/district/1/tile/entries/000.p/4", encode_bundle(forged.leaves), count
+        )
+        assert not is_saved_file_verified(forged, 3, server)
+
+
+def test_a_saved_file_of_the_history_that_lost_a_vote_does_not_verify() -> None:
+    chosen, lost = pinned([3, 0])
+    lost.take(lost.leaf(lost.private(RECORDS)))
+    files = certified(tree(lost), lost) | ended_at(chosen, head_of(chosen.state), 2, dropped=True)
+    assert not is_saved_file_verified(lost, 3, MemorySource(files))
+
+
+def test_a_saved_file_hides_no_open_fork() -> None:
+    log, side = pinned([0, 1])
+    log.take(log.leaf(log.private(RECORDS)))
+    assert is_saved_file_verified(log, 3, MemorySource(certified(tree(log), log)))
+    files = certified(tree(log), log) | {"log/district/1/evidence/0": evidence_of(log, side)}
+    assert not is_saved_file_verified(log, 3, MemorySource(files))
+
+
+def test_a_card_of_a_replaced_root_key_is_not_verified() -> None:
+    [log] = pinned([0])
+    replace_root(log, head_of(log.state), 2)
+    entry = log.entry([log.next_card(origin="test/district/2", urls=("https://thief.example",))])
+    with pytest.raises(LedgerError, match="former root key"):
+        _judge_entry(entry, [roster for roster, _ in log.world.versions])
