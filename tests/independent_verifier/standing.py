@@ -40,6 +40,10 @@ def final_heads_in_force(agency: str, versions: list[dict[str, Any]]) -> list[Fi
     return in_force
 
 
+def is_ended(era: int, final_heads: list[FinalHead]) -> bool:
+    return bool(final_heads) and era < final_heads[-1].next_era
+
+
 def holder_of(state: Head, branches: list[BranchVerifier]) -> BranchVerifier | None:
     """Return the first proven branch that has the state."""
     return next((branch for branch in branches if branch.is_proven and branch.has(state)), None)
@@ -129,7 +133,7 @@ class Standing:
     def _is_voted_away(self, branch: BranchVerifier, state: Head) -> bool:
         if branch in self.void or self._lies_beyond(state):
             return True
-        if self.final_history and self.is_ended(branch.era):
+        if self.final_history and is_ended(branch.era, self.final_heads):
             return not self._contains(self.final_history, state)
         return False
 
@@ -164,9 +168,6 @@ class Standing:
         later_versions = [roster for roster in earlier if roster["version"] > adopted["version"]]
         return all(len(roster["roots"]) == 1 for roster in later_versions)
 
-    def is_ended(self, era: int) -> bool:
-        return bool(self.final_heads) and era < self.final_heads[-1].next_era
-
     def is_settled(self, era: int) -> bool:
         return era <= self.settled_era
 
@@ -174,7 +175,7 @@ class Standing:
         return era < self.settled_era or self.is_gone
 
     def is_sealed(self, era: int) -> bool:
-        return self.is_ended(era) or era < self.certified_era
+        return is_ended(era, self.final_heads) or era < self.certified_era
 
     # branches
 

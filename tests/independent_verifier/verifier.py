@@ -19,7 +19,6 @@ from tests.independent_verifier.formats import (
     is_bytes,
     is_int,
     is_text,
-    key_id,
     need,
     parse_checkpoint,
     signers,
@@ -30,7 +29,6 @@ from tests.independent_verifier.formats import (
 )
 from tests.independent_verifier.log import DOMAIN, Writers, parse_leaf
 from tests.independent_verifier.roster import check_chain, check_quorum, f, parse_roster, signed_by
-from tests.independent_verifier.tree import BranchVerifier
 
 UNDECIDED = words(
     "roster.missing log.missing log.level adopt.undecided reconcile.missing reconcile.limit log.forked "
@@ -137,14 +135,9 @@ def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards:
     found = set()
     for log in logs:
         newest = versions[-1]
-        prefix = f"{newest['ledger']}/{log.agency}/"
-        witness = f"{prefix}witness"
-        keys = [card["witness_key"] for card in cards.values() if card["origin"].startswith(prefix)]
-        key_ids = {key_id(witness, 4, key) for key in keys}
         referring = 0
         for branch, standing in logs.items():
-            has_pin = pins_missing_card(branch.whos[standing.end(branch)], log.agency, newest, cards)
-            if not has_pin and not has_unknown_line(branch, witness, key_ids):
+            if not pins_missing_card(branch.whos[standing.end(branch)], log.agency, newest, cards):
                 continue
             referring += 1
             certified = standing.certified_size(branch)
@@ -157,14 +150,6 @@ def outdated(agents: list[AgencyReading], versions: list[dict[str, Any]], cards:
 def pins_missing_card(who: Writers, agency: str, newest: dict[str, Any], cards: Any) -> bool:
     pin = who.adopt["cards"].get(agency) if who.adopt else None
     return pin is not None and pin[1] not in cards and who.root(agency) == newest["roots"][agency]
-
-
-def has_unknown_line(branch: BranchVerifier, witness: str, key_ids: set[bytes]) -> bool:
-    return any(
-        name == witness and len(payload) == 72 and its_key_id not in key_ids
-        for (_, lines), _ in branch.good
-        for name, its_key_id, payload, _ in lines
-    )
 
 
 def folded(name: str) -> str:
