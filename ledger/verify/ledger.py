@@ -213,18 +213,31 @@ def cards_of(agencies: Iterable[AgencyVerifier]) -> dict[bytes, SignedCard]:
     return cards_by_hash(placed for log in logs for placed in log.own_cards())
 
 
-def cards_for(
-    own: AgencyVerifier, agencies: Sequence[AgencyVerifier], *, with_cosignatures: bool
+def certify_alone(
+    own: AgencyVerifier,
+    agencies: Sequence[AgencyVerifier],
+    more: Collection[Note] = (),
+    *,
+    with_cosignatures: bool,
 ) -> dict[bytes, SignedCard]:
-    """Return the cards with which to certify a single log, ``own``, whose verifier alone has run.
+    """Certify a single log, ``own``, whose verifier alone has run; return the available cards.
 
     The other logs are read only if the caller asks about cosignatures, or if these choose between branches.
+    If they then prove that a later era of ``own`` is missing, that becomes a problem of ``own``.
     """
-    if with_cosignatures or len(own.logs) > 1:
-        for agency in agencies:
-            if agency is not own:
-                agency.run()
-    return cards_of(agencies)
+    needs_others = with_cosignatures or len(own.logs) > 1
+    others = [agency for agency in agencies if needs_others and agency is not own]
+    for agency in others:
+        agency.run()
+    cards = cards_of(agencies)
+    own.certify(cards, more)
+    for agency in others:
+        agency.certify(cards)
+    outdated, _ = outdated_logs([own, *others], cards)
+    for problem in outdated:
+        if problem.agency == own.agency:
+            own.undecided.append((own.standing.end.era, violation(problem.code, problem.text)))
+    return cards
 
 
 def _name_violations(names: list[str]) -> list[Violation]:

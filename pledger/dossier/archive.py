@@ -110,7 +110,9 @@ def _branch_members(
     notes = [*COSIGNED_FILES, *map(transition_file, versions)]
     files = {format_tree_path(log_path): _read(source, log_path) for log_path in map(path, notes)}
     checkpoint = _read(source, path("checkpoint"))  # read last, so that no other checkpoint is newer
+    pieces = {} if branch else dict(_evidence_members(source, origin))
     if checkpoint is None:
+        yield from sorted(pieces.items())
         return
     size = parse_checkpoint(parse_note(checkpoint).text).size
     if size > ENTRIES_MAX:
@@ -121,7 +123,6 @@ def _branch_members(
         )
     files[format_tree_path(path("checkpoint"))] = checkpoint
     yield from ((name, data) for name, data in sorted(files.items()) if data is not None)
-    pieces = {} if branch else dict(_evidence_members(source, origin))
     paths = [path("vkey"), *map(path, bundles_of(0, size)), *map(path, tiles_of(size))]
     for name in sorted([*pieces, *map(format_tree_path, paths)]):
         yield (name, pieces[name]) if name in pieces else _member(source, layout.parse_tree_path(name))

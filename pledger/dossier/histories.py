@@ -4,23 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import islice
 
 from ledger.crypto import is_signature
 from ledger.errors import MissingData, VerificationError
+from ledger.forks.branches import is_misplaced
 from ledger.forks.standing import limits_of
 from ledger.governance.events import Adopt, Card, parse_governance
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path, read_file
 from ledger.log.leaf import own_violations, parse_leaf
-from ledger.log.state import ChainState, JudgedLeaf, extend
-from ledger.origin import Origin
+from ledger.log.state import ChainState, JudgedLeaf, extend, reconcile_of
+from ledger.origin import Head, Origin
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.merkle import (
     EMPTY_ROOT,
     HASH_BYTES,
     LEVEL_BITS,
+    CompactRange,
     check_consistency,
     check_inclusion,
+    leaf_hash,
     prove_consistency,
     prove_inclusion,
     root_at,
@@ -106,6 +110,18 @@ class PublishedBranch:
         check_inclusion(hash_, index, end.size, prove_inclusion(self.reader, index, end.size), end.root)
         return hash_
 
+    def is_misplaced(self, index: int) -> bool:
+        """Return `ledger.forks.branches.is_misplaced` for a leaf; also True if the bundles are false."""
+        tree = CompactRange()
+
+        def leaves() -> Iterator[bytes]:
+            for bundle in bundles_of(0, self.checkpoint.size):
+                for raw in decode_bundle(self.read_required(bundle), bundle.width):
+                    tree.append(leaf_hash(raw))
+                    yield raw
+
+        return is_misplaced(islice(leaves(), index + 1)) or not self.has_state(tree.size, tree.root())
+
     def judge_after(
         self, state: ChainState, progress: Progress
     ) -> Iterator[tuple[ChainState, list[JudgedLeaf]]]:
@@ -146,8 +162,24 @@ def read_branches(source: Source, origin: Origin) -> list[PublishedBranch]:
     return [branch for branch in branches if branch is not None]
 
 
-def read_opening(branch: PublishedBranch, rosters: Sequence[Roster]) -> tuple[Card, Roster]:
-    """Return the card in a branch's first entry, and the roster version that the entry adopts.
+@dataclass(frozen=True, slots=True)
+class Opening:
+    """What a root key has signed in a branch's first entry."""
+
+    card: Card
+    roster: Roster
+    """The version that it adopts."""
+    kept: Head | None
+
+    def drops(self, old: PublishedBranch) -> bool:
+        """Return whether this opening keeps less than all of a branch of an earlier era."""
+        end = Head(old.path.era, old.checkpoint.size, old.checkpoint.root)
+        kept = self.kept
+        return kept is not None and kept != end and (kept.era, kept.size) <= (end.era, end.size)
+
+
+def read_opening(branch: PublishedBranch, rosters: Sequence[Roster]) -> Opening:
+    """Return a branch's first entry.
 
     Raise `VerificationError` unless the agency's root key in that version has signed the entry.
     """
@@ -162,7 +194,8 @@ def read_opening(branch: PublishedBranch, rosters: Sequence[Roster]) -> tuple[Ca
                 if roster is None:
                     raise MissingData("{path} is missing", f"roster/{adopt.version}.json")
                 if roster.agencies.get(origin.agency) == opening.header.author:
-                    return card, roster
+                    reconcile = reconcile_of(opening.entry)
+                    return Opening(card, roster, reconcile.kept if reconcile else None)
     raise VerificationError("{origin}: the first entry is not signed by the agency's root key", origin)
 
 
@@ -174,7 +207,7 @@ def is_void(branch: PublishedBranch, rosters: Sequence[Roster]) -> bool:
     final = limits.end.head
     if final.era == branch.path.era and branch.has_state(final.size, final.root):
         return False
-    return limits.is_void(branch.path.era, read_opening(branch, rosters)[1].version)
+    return limits.is_void(branch.path.era, read_opening(branch, rosters).roster.version)
 
 
 def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:

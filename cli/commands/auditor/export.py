@@ -18,6 +18,8 @@ from cli.commands.auditor.trust import own_invitation
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command, home_option
 from ledger.errors import LedgerError, MissingData
+from ledger.forks.branches import START
+from ledger.forks.standing import limits_of
 from ledger.governance.roster import Roster, members_of, parse_roster
 from ledger.log.layout import (
     Progress,
@@ -54,11 +56,12 @@ class _Sources:
     ledger_id: bytes
 
     def missing(self) -> list[str]:
-        """Return the agencies whose log is in no source."""
+        """Return the agencies whose log is in no source, unless a vote has kept nothing of it."""
         return [
             agency
             for agency in members_of(self.rosters)
-            if not any(
+            if START not in limits_of(self.rosters, agency).heads[-1:]
+            and not any(
                 read_branch(source, origin)
                 for source in self.by_url.values()
                 for origin in eras_of(source, Origin(self.rosters[0].ledger, agency), self.rosters)

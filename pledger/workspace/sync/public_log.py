@@ -17,7 +17,7 @@ from ledger.log.state import ChainState
 from ledger.origin import Origin, Place
 from ledger.rules import RULES
 from ledger.verify.agency import AgencyVerifier
-from ledger.verify.ledger import cards_for, open_agencies
+from ledger.verify.ledger import certify_alone, open_agencies
 from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
@@ -97,7 +97,7 @@ def read_log(
             Origin(rosters[0].ledger, agency),
         )
     verifier.run()
-    verifier.certify(cards_for(verifier, agencies, with_cosignatures=with_cosignatures))
+    certify_alone(verifier, agencies, with_cosignatures=with_cosignatures)
     state = verifier.standing.state
     if state is None or verifier.standing.lacks_final_head:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]

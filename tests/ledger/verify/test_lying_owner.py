@@ -356,3 +356,16 @@ def test_a_server_cannot_make_a_fork_of_an_older_checkpoint() -> None:
     files = tree(log) | cut(log, 4).files(branch=name) | cut(log, 3).files(branch=name)
     server = TwoFacedServer(files, f"log/district/1/branch/{name.hex()}/checkpoint", log.checkpoint(4), 1)
     assert codes(verify(server, log.world.ledger_id)) == ["log.missing"]
+
+
+def test_a_proof_notices_that_the_era_which_reports_the_theft_is_left_out() -> None:
+    [log] = pinned([0])
+    log.take(log.leaf(log.private(RECORDS)))
+    theft = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 3))
+    era = log.world.logs["district"] = reopened([log], revokes=[theft])
+    for name in ("centre", "sport"):
+        adopt(log.world.logs[name])
+    assert proof_codes(log, 3, certified(tree(log, eras=(era,)), era), "certified") == ["record.proof"]
+    files = certified(tree(log), log)
+    assert codes(judge(files, log)) == ["log.missing"]
+    assert proof_codes(log, 3, files, "certified") == ["log.missing"]

@@ -6,9 +6,12 @@ from contextlib import suppress
 
 import pytest
 
+from cli.commands.auditor.export import _Sources
 from cli.commands.auditor.file_verdict import _judge_entry
 from cli.commands.auditor.saved_verdict import judge_saved
 from ledger.errors import LedgerError
+from ledger.forks.branches import START
+from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
 from ledger.proofs.inventory import SavedRecords
 from ledger.proofs.record_proof import parse_record_proof
@@ -17,8 +20,8 @@ from ledger.verify.ledger import quiet
 from ledger.verify.rosters import read_checked_rosters
 from tests.support.forked_logs import replace_root
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
-from tests.support.lying import TwoFacedServer
-from tests.support.memory_ledger import Log, MemorySource, record
+from tests.support.lying import TwoFacedServer, vote
+from tests.support.memory_ledger import Log, MemorySource, World, record
 from tests.support.record_proofs import RECORDS, shown
 
 
@@ -65,3 +68,12 @@ def test_a_card_of_a_replaced_root_key_is_not_verified() -> None:
     entry = log.entry([log.next_card(origin="test/district/2", urls=("https://thief.example",))])
     with pytest.raises(LedgerError, match="former root key"):
         _judge_entry(entry, [roster for roster, _ in log.world.versions])
+
+
+def test_an_export_misses_no_log_that_never_began() -> None:
+    world = World()
+    vote(world, "centre", "sport", district=LogEnd(head=START, next_era=2))
+    files = {name: data for name, data in world.tree().items() if "/district/" not in name}
+    rosters = [roster for roster, _ in world.versions]
+    sources = _Sources(by_url={"node": MemorySource(files)}, rosters=rosters, ledger_id=world.ledger_id)
+    assert sources.missing() == []
