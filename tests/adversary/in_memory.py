@@ -1,0 +1,333 @@
+"""Honest agencies without databases or a network, which decide by the product's pure rules.
+
+Real: leaf rules, standing, the witness's rule, quorums, pins, final heads, and the plan of a repair.
+Imitated: what a node stores and serves, and how it collects the facts for those rules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from ledger.errors import MissingData
+from ledger.forks import final_head, repair
+from ledger.forks.branches import Branches
+from ledger.forks.reasons import KEY_STOLEN
+from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
+from ledger.forks.witness_rule import LogFacts, why_not_cosign
+from ledger.governance.authorization import SignedCard
+from ledger.governance.quorum import format_card_entries, witness_verifier
+from ledger.origin import ERAS_AHEAD_MAX, Head
+from ledger.tlog.note import parse_line
+from node.reconcile.repair import EraChanges
+from node.witness.pinning import wanted_adopt
+from node.witness.witness import HOURS_AHEAD_MAX, cosignatures_first
+from tests.adversary import trees
+from tests.adversary.agencies import Cosigner
+from tests.adversary.truth import LIAR, Cosignatures, State, Truth, cosignature
+from tests.support.forked_logs import sign_opening
+from tests.support.memory_ledger import HOUR, Files, judged
+
+
+def _is_timely(state: State) -> bool:
+    return state.hour <= HOUR + HOURS_AHEAD_MAX
+
+
+def _sound_size(branch: State) -> int:
+    """Return how many first leaves of a branch are valid, and not dated in the future."""
+    return sum(_is_timely(branch.at(size)) for size in range(1, branch.valid_size + 1))
+
+
+class MemoryNode:
+    """What an honest agency holds, and what it has cosigned."""
+
+    own: State
+
+    def __init__(self, truth: Truth, name: str) -> None:
+        self.name = name
+        self.branches: dict[str, list[State]] = {}
+        """By agency, in the order of arrival."""
+        self.cards: dict[bytes, SignedCard] = {}
+        self.known = Cosignatures()
+        self.claims: dict[str, bytes] = {}
+        self._truth = truth
+        self._cosigned: dict[str, list[State]] = {}
+
+    def store(self, new: State) -> None:
+        """Store a branch, unless it skips too many eras. Only a side branch may have invalid leaves."""
+        held = self.branches.setdefault(new.agency, [])
+        if any(branch.extends(new) for branch in held) or not self.holds(new.at(1).before):
+            return
+        vote = self._truth.last_vote(new.agency)
+        eras = [1, vote.next_era if vote else 1, *(branch.era for branch in held)]
+        if not any(era <= new.era <= era + ERAS_AHEAD_MAX for era in eras):
+            return
+        of_era = [branch for branch in held if branch.era == new.era]
+        if not new.is_valid and (not of_era or new.extends(of_era[0])):
+            return
+        at = next((at for at, branch in enumerate(held) if new.extends(branch)), len(held))
+        held[at : at + 1] = [new]
+        self.cards |= {card.hash: card for card in new.authority.cards}
+
+    def holds(self, state: State) -> bool:
+        return not state.path or any(branch.extends(state) for branch in self.branches.get(state.agency, ()))
+
+    def has_liars_key(self, line: str) -> bool:
+        """Return whether a stored card has the key of one of the liar's cosignatures."""
+        cards = (card.card for branch in self.branches.get(LIAR, ()) for card in branch.authority.cards)
+        return any(witness_verifier("test", LIAR, card).key_id == parse_line(line).key_id for card in cards)
+
+    def pull(self, other: MemoryNode) -> None:
+        for agency, held in other.branches.items():
+            if held != self.branches.get(agency):
+                for branch in sorted(held, key=lambda branch: branch.era):
+                    self.store(branch)
+        for state, lines in other.known.lines.items() - self.known.lines.items():
+            self.known.add(state, lines)
+        self.claims |= other.claims
+
+    def write(self, state: State) -> None:
+        assert state.is_valid, state.log.judged()
+        self.own = state
+        self.store(state)
+
+    def standing(self, agency: str) -> Standing[State]:
+        proven = [self._proven(branch) for branch in self.branches.get(agency, ())]
+        return standing_of(limits_of(self._truth.rosters, agency), proven)
+
+    def _proven(self, branch: State) -> ProvenBranch[State]:
+        certified = [state for state in self.known.certified(branch, self.cards) if state.era == branch.era]
+        return ProvenBranch(
+            reader=branch,
+            log_key=branch.card.log_key,
+            opened_under=branch.at(1).roster,
+            certified_size=certified[-1].head.size if certified else 0,
+            state_at=lambda size: branch.at(size).log.state,
+        )
+
+    def log_of(self, agency: str) -> State:
+        """Return the last state of an agency's log."""
+        held = self.branches[agency]
+        if agency != LIAR and len(held) == 1:
+            return held[0]
+        return self._truth.state(agency, self.standing(agency).end)
+
+    def pin(self) -> None:
+        """Adopt the newest roster and the newest cards."""
+        others = {agency: self.log_of(agency).log.state for agency in self.branches if agency != self.name}
+        system = self._truth.key_name(self.own.card.system_keys[-1])
+        while adopt := wanted_adopt(self.own.log.state, others, self._truth.rosters):
+            entry = self.own.log.entry([adopt], by=system, created_day=len(self.own.path))
+            self.write(self._truth.write(self.own, entry))
+
+    def append_late_entries(self) -> None:
+        standing = self.standing(self.name)
+        for branch in list(self.branches[self.name]):
+            if standing.status_of(branch, Branches(())) == "late":
+                in_log = self.own.log.entry_ids().__contains__
+                late = repair.late_entries(branch.log.leaves, self.own.log.state, in_log, lambda _: False)
+                for entry in late.values():
+                    self.write(self._truth.write(self.own, entry))
+
+    def cosign(self, state: State, shown: Cosignatures) -> list[str]:
+        """Return this witness's line on a state, or no line if it refuses."""
+        cosigned = self._cosigned.setdefault(state.agency, [])
+        if state not in cosigned:
+            if not self.holds(state) or self._waits_for_others(state, shown) or not self._may_cosign(state):
+                return []
+            cosigned[:] = [*(old for old in cosigned if not state.extends(old)), state]
+        lines = [cosignature(state.note, self.name, self._truth.key_name(self.own.card.witness_key))]
+        self.known.add(state, lines)
+        return lines
+
+    def _waits_for_others(self, state: State, shown: Cosignatures) -> bool:
+        """Return whether this witness has lost its cosignatures, and cannot follow other witnesses yet."""
+        if self.own.era == 1 or state.agency == self.name or self._cosigned[state.agency]:
+            return False
+        pin = state.authority.adopts[-1].adopt.cards.get(self.name)
+        if pin is None or pin[1] != self.own.authority.cards[-1].hash:
+            return True
+        others = (shown.signers(state) & state.roster.agencies.keys()) - {self.name, state.agency}
+        return len(others) < cosignatures_first(len(state.roster.agencies))
+
+    def _may_cosign(self, state: State) -> bool:
+        agency = state.agency
+        standing = self.standing(agency)
+        facts = LogFacts(
+            witness=self.name,
+            standing=standing,
+            state=state.log.state,
+            is_forked=sum(branch.head.era == state.era for branch in standing.live) > 1,
+            is_valid=lambda head: self._truth.state(agency, head).is_valid,
+            cards=self.cards,
+            cosigned=[own.head for own in self._cosigned[agency]],
+            cosigned_by_all=lambda: self._cosigned_by_all(agency),
+        )
+        with suppress(MissingData):
+            return _is_timely(state) and why_not_cosign(state.head, facts) is None
+        return False
+
+    def _cosigned_by_all(self, agency: str) -> dict[str, list[Head]]:
+        heads: dict[str, list[Head]] = {}
+        for state in self.known.lines:
+            if state.agency == agency and self.holds(state):
+                for name in self.known.signers(state):
+                    heads.setdefault(name, []).append(state.head)
+        return heads
+
+    def voter_facts(self, agency: str) -> final_head.VoterFacts[State]:
+        return final_head.VoterFacts(
+            agency=agency,
+            valid_size=lambda branch: branch.valid_size,
+            cards=self.cards,
+            cosigned=[state.head for state in self._cosigned.get(agency, ())],
+            is_alone=False,
+        )
+
+    def open_era(self, changes: EraChanges) -> None:
+        """Plan and open an era, as `node.reconcile.repair.plan` does."""
+        standing = self.standing(self.name)
+        facts = self._branch_facts(standing)
+        era = facts.final_head.next_era if facts.final_head else standing.last_era + 1
+        branches = Branches(branch for branch in self.branches[self.name] if branch.era < era)
+        if changes.reason_code == KEY_STOLEN:
+            facts = replace(facts, trusted=self.branches[self.name][0].at(1).head)
+        head = repair.before_unknown_pins(repair.choose_kept(branches, facts), standing, self.cards)
+        kept = self._truth.state(self.name, head)
+        log = kept.next_era(era)
+        roster = self._truth.world.roster
+        pins = kept.authority.adopts[-1].pins_under(roster) if kept.path else {}
+        make_card = log.next_card if kept.path else log.card
+        terms = repair.OpeningTerms(
+            root_key=roster.agencies[self.name],
+            card=make_card(origin=str(log.origin), log_key=changes.log_key, **changes.card),
+            adopt=log.adopt(cards={name: pins.get(name) for name in roster.agencies if name != self.name}),
+            revokes=changes.revokes,
+            hour=kept.hour,
+            reason_code=changes.reason_code,
+        )
+        closes = repair.choose_closes(branches, kept.head)
+        plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
+        if lost := plan.lost_revokes(standing):
+            terms = replace(terms, revokes=(*terms.revokes, *lost))
+            plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
+        opening = sign_opening(log.state, plan, log.key(self._truth.key_name(terms.root_key)))
+        leaves = repair.opening_leaves(
+            log.state, opening, [leaf.entry for leaf in plan.lists.moved], kept.hour
+        )
+        self.write(self._truth.branch(self.name, era, leaves))
+
+    def _branch_facts(self, standing: Standing[State]) -> repair.BranchFacts:
+        held = self.branches[self.name]
+        limits = standing.limits
+        cosigned = self._cosigned_by_all(self.name)
+        cosigned.pop(self.name, None)
+        ended = (branch for branch in held if standing.is_void(branch.head) or limits.has_ended(branch.era))
+        return repair.BranchFacts(
+            certified=[*standing.certified, *limits.heads[-1:]],
+            last_cosigned={
+                name: max(heads, key=lambda head: (head.era, head.size, head.root))
+                for name, heads in cosigned.items()
+            },
+            sound={branch.head: _sound_size(branch) for branch in held}
+            | {branch.head: 0 for branch in ended},
+            signed={branch.head: range(1, branch.head.size) for branch in held},
+            final_head=limits.end if limits.has_ended(standing.last_era) else None,
+        )
+
+
+class InMemory:
+    """See `Agencies`."""
+
+    def __init__(self, truth: Truth) -> None:
+        self._truth = truth
+        self._nodes: dict[str, MemoryNode] = {}
+
+    @property
+    def running(self) -> Collection[str]:
+        return self._nodes.keys()
+
+    def start(self, name: str) -> None:
+        empty = self._truth.begin(name)
+        self._nodes[name] = MemoryNode(self._truth, name)
+        self._nodes[name].write(self._truth.write(empty, empty.log.opening()))
+
+    def stop(self, name: str) -> None:
+        del self._nodes[name]
+
+    def announce(self) -> None:
+        """Do nothing, because these nodes read the rosters of the game."""
+
+    def show(self, name: str, state: State, known: Cosignatures) -> None:
+        node = self._nodes[name]
+        for branch in state.eras():
+            node.store(branch)
+        for earlier in filter(node.holds, state.path):
+            node.known.add(earlier, known.lines.get(earlier, ()))
+
+    def claim(self, name: str, state: State, note: bytes) -> None:
+        if self._nodes[name].holds(state.at(1)):
+            self._nodes[name].claims[f"{state.log.origin.path}/unexplained/0"] = note
+
+    def ask(self, name: str, state: State, known: Cosignatures) -> Sequence[str]:
+        return self._nodes[name].cosign(state, known)
+
+    def exchange_own_logs(self) -> None:
+        for node in self._nodes.values():
+            for other in self._nodes.values():
+                for branch in other.own.eras():
+                    node.store(branch)
+
+    def gossip(self, liar: Cosigner, *, is_patient: bool = False) -> None:
+        self._exchange()
+        self._certify_own_logs(liar)
+        if repaired := self._nodes.get(LIAR):
+            repaired.append_late_entries()
+            self._certify_own_logs(liar)
+
+    def _certify_own_logs(self, liar: Cosigner) -> None:
+        for node in self._nodes.values():
+            node.pin()
+        self._exchange()
+        restored_last = sorted(self._nodes.values(), key=lambda node: node.own.era)
+        for owner in self._nodes.values():
+            if LIAR not in self._nodes:
+                owner.known.add(owner.own, filter(owner.has_liars_key, liar(owner.own.note)))
+            lines = Cosignatures()
+            lines.add(owner.own, owner.known.lines.get(owner.own, ()))
+            for witness in restored_last:
+                lines.add(owner.own, witness.cosign(owner.own, lines))
+            if owner.name == LIAR:
+                self._truth.cosignatures.add(owner.own, lines.lines[owner.own])
+        self._exchange()
+
+    def _exchange(self) -> None:
+        for node in self._nodes.values():
+            for other in self._nodes.values():
+                node.pull(other)
+
+    def voter_facts(self, name: str, agency: str) -> final_head.VoterFacts[State]:
+        return self._nodes[name].voter_facts(agency)
+
+    def repair(self, name: str, changes: EraChanges) -> None:
+        self._nodes[name] = MemoryNode(self._truth, name)
+        self._exchange()
+        self._nodes[name].open_era(changes)
+
+    def dossier(self, name: str) -> Files:
+        node = self._nodes[name]
+        files = trees.roster_files(self._truth) | node.claims
+        for held in node.branches.values():
+            files = trees.with_branches(files, held, node.known, node.cards) | trees.evidence_files(held)
+        return judged(files)
+
+    def key_file(self, name: str) -> bytes:
+        node = self._nodes[name]
+        entries = []
+        for log in filter(lambda log: log.path, map(node.log_of, node.branches)):
+            entries.append(next(state.entry for state in log.path if state.card == log.card))
+        return format_card_entries(entries)
+
+    def standing(self, name: str, agency: str) -> Standing[State]:
+        return self._nodes[name].standing(agency)

@@ -1,0 +1,295 @@
+"""The oracle: the six laws of docs/FORMAT.md, section 12.
+
+From the verifier it takes only which branches some files prove, and how far each is cosigned. What should
+count follows from `truth`. The product's `Standing` is the thing that is judged, and never the judge.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cached_property
+from itertools import combinations
+
+from ledger import crypto
+from ledger.governance.quorum import parse_card_entries
+from ledger.proofs.proof import verify_proof
+from ledger.verify.findings import findings_of
+from ledger.verify.ledger import Audit, audit
+from ledger.verify.report import Level, LogProblem
+from ledger.verify.since import compare_with_earlier, states_of
+from tests.adversary.agencies import Agencies
+from tests.adversary.truth import LIAR, Breach, State, Truth
+from tests.independent_verifier import verifier as second_verifier
+from tests.support.both_verifiers import facts
+from tests.support.memory_ledger import Files, MemorySource
+from tests.support.record_proofs import shown
+
+
+def require(is_true: object, law: str, detail: object = "") -> None:
+    if not is_true:
+        raise Breach(law, detail)
+
+
+def _is_split(states: Iterable[State]) -> bool:
+    return any(one.contradicts(other) for one, other in combinations(states, 2))
+
+
+def _verify_many(batch: Iterable[crypto.SignedMessage]) -> list[bool]:
+    return [crypto.is_signature(*message) for message in batch]
+
+
+class Dossier:
+    """Some files, the verifier's report on them, and the true states that they hold."""
+
+    def __init__(self, truth: Truth, files: Files, earlier: Dossier | None) -> None:
+        self.files = files
+        self.level: Level = "certified" if len(truth.world.roster.agencies) > 1 else "leaf"
+        self.audit: Audit = audit(
+            MemorySource(files),
+            truth.world.ledger_id,
+            level=self.level,
+            check_signatures=_verify_many,
+            compared=states_of(earlier.audit) if earlier else None,
+        )
+        self.report = self.audit.report
+        self.verifiers = {verifier.agency: verifier for verifier in self.audit.agencies}
+        self.is_forked = bool(findings_of(self.report).forks)
+        self._truth = truth
+
+    def __str__(self) -> str:
+        problems = (f"  {problem.log} ({problem.fault}) {problem}" for problem in self.report.problems)
+        return "\n".join([f"held {self.held}, certified {self.certified()}, log {self.end}", *problems])
+
+    @cached_property
+    def held(self) -> list[State]:
+        """The liar's proven branches."""
+        return [self._truth.state(LIAR, log.head) for log in self.verifiers[LIAR].logs if log.is_whole]
+
+    @cached_property
+    def end(self) -> State:
+        """Where the verifier says that the liar's log ends."""
+        return self._truth.state(LIAR, self.verifiers[LIAR].standing.end)
+
+    @cached_property
+    def faults(self) -> list[LogProblem]:
+        """The problems other than missing cosignatures."""
+        return [problem for problem in self.report.problems if problem.code != "log.level"]
+
+    def certified(self, agency: str = LIAR) -> list[State]:
+        logs = (log for log in self.verifiers[agency].logs if log.is_whole and log.certified.size)
+        return [self._truth.state(agency, log.head).at(log.certified.size) for log in logs]
+
+    def final(self, agency: str = LIAR) -> list[State]:
+        """Return the certified states that no vote has cut off."""
+        return list(filter(self._truth.stands, self.certified(agency)))
+
+    def holds(self, state: State) -> bool:
+        return not state.path or any(branch.continues(state) for branch in self.held)
+
+    def settled_era(self) -> int:
+        """Return the highest era whose opening may close forks: it is certified, or its owner was alone."""
+        alone = (state for state in self.held if self._truth.stands(state.at(1)) and self._was_alone(state))
+        return max((state.era for state in (*self.final(), *alone)), default=1)
+
+    def _was_alone(self, state: State) -> bool:
+        earlier = (other for other in self.held if other.era < state.era and self._truth.stands(other))
+        rosters = [state.at(1).roster, *(other.roster for other in earlier)]
+        return all(len(roster.agencies) == 1 for roster in rosters)
+
+    def has_open_fork(self, settled_era: int) -> bool:
+        unsettled = (state for state in self.held if state.era >= settled_era and self._truth.stands(state))
+        return _is_split(unsettled) or _is_split(self.final())
+
+
+class Laws:
+    """An auditor who knows the truth, and keeps the last dossier of an honest node."""
+
+    def __init__(self, truth: Truth, marked: State, *, asks_second_verifier: bool) -> None:
+        """``marked`` ends with an honest teacher's mark, of which a family holds a proof."""
+        self._truth = truth
+        self._mark = marked.entry.header
+        self._proof = shown(marked.log, marked.head.size - 1)
+        self._asks_second_verifier = asks_second_verifier
+        self._judged: dict[frozenset[tuple[str, bytes]], Dossier] = {}
+        self._earlier: Dossier | None = None
+        self.last: Dossier | None = None
+        """The dossier that was judged last, for scripted games."""
+
+    def check_unique(self) -> None:
+        """Law 2, on all certificates that exist, even if only the liar knows them."""
+        for one, other in combinations(filter(self._truth.stands, self._truth.cosignatures.lines), 2):
+            if one.roster is other.roster and one.contradicts(other) and not self._may_be_forgotten(one):
+                is_split = self._truth.is_certified(one) and self._truth.is_certified(other)
+                require(not is_split, "2 unique: two histories are certified", (one, other))
+
+    def _may_be_forgotten(self, state: State) -> bool:
+        """Return whether a restored witness may have followed the agencies of another roster version.
+
+        Assumption T counts every restored witness as a liar. The product promises more within one version.
+        """
+        restored = (self._truth.forgetful - {LIAR}) & state.roster.agencies.keys()
+        return any(
+            sum(name in roster.agencies for roster in self._truth.rosters[1:]) > 1 for name in restored
+        )
+
+    def check_nodes(self, agencies: Agencies, names: Iterable[str]) -> None:
+        """Judge the dossiers of honest nodes that have exchanged their files."""
+        dossiers = {name: self._judge(agencies.dossier(name)) for name in names}
+        for name, dossier in dossiers.items():
+            for problem in dossier.faults:
+                is_honest = problem.agency != LIAR and problem.agency in agencies.running
+                require(not is_honest, f"4 fair: {problem.code} on an honest log", dossier)
+            for agency, verifier in dossier.verifiers.items():
+                ours = agencies.standing(name, agency)
+                for answer in ("end", "certified", "settled_era"):
+                    is_same = getattr(ours, answer) == getattr(verifier.standing, answer)
+                    detail = f"{name} about {agency}: {getattr(ours, answer)}\n{dossier}"
+                    require(is_same, f"6 agreed: node and verifier differ in `{answer}`", detail)
+            parse_card_entries(agencies.key_file(name), self._truth.world.roster, self._truth.world.ledger_id)
+            self._earlier = dossier
+        for one, other in combinations(dossiers.values(), 2):
+            if set(one.held) == set(other.held) and set(one.certified()) == set(other.certified()):
+                is_same = one.is_forked == other.is_forked and (one.is_forked or one.end is other.end)
+                require(is_same, "6 agreed: the order of arrival decides", f"{one}\n{other}")
+
+    def check_handed_over(self, files: Files, junk: str) -> None:
+        """Judge files that the liar has chosen, and then the same with a junk file."""
+        dossier = self._judge(files)
+        if junk:
+            spoiled = self._judge({junk: b"junk"} | files)
+            require(spoiled.is_forked or not dossier.is_forked, "3 sticky: a junk file hides a fork", spoiled)
+
+    def check_draft(self, files: Files, end: State) -> None:
+        """Law 1 for an honest draft: it keeps what the drafter's files prove certified."""
+        dossier = self._judge(files)
+        final = dossier.final(end.agency)
+        is_kept = _is_split(final) or all(map(end.continues, final))
+        require(is_kept, "1 kept: an honest draft cuts off certified entries", f"{end}\n{dossier}")
+
+    def check_vote(self, end: State) -> None:
+        """Law 1 for voters who were not told to cut: they keep even a hidden certificate of their roster."""
+        for state in filter(self._truth.stands, self._truth.cosignatures.lines):
+            if state.roster is self._truth.world.roster and not self._truth.forgetful - {LIAR}:
+                is_lost = self._truth.is_certified(state) and not end.continues(state)
+                require(not is_lost, "1 kept: a vote cuts off certified entries unasked", (end, state))
+
+    def are_witnesses_united(self) -> bool:
+        """Return whether the witnesses have cosigned only one history, so that a repair needs no vote."""
+        known = self._truth.cosignatures
+        return not _is_split(state for state in known.lines if known.signers(state) - {LIAR})
+
+    def check_healed(self, files: Files, with_all_lies: Files) -> None:
+        """Law 5, on an honest dossier, and on the same with all that the old keys have signed."""
+        for problem in (dossier := self._judge(with_all_lies)).faults:
+            # The owner's node appends a late entry as soon as it hears of it.
+            require(problem.code == "log.late_entry", f"5 healing: old keys cause {problem.code}", dossier)
+        for problem in (dossier := self._judge(files)).report.problems:
+            whose = "the liar's" if problem.agency == LIAR else "an honest"
+            raise Breach(f"5 healing: {problem.code} on {whose} log", dossier)
+
+    def _judge(self, files: Files) -> Dossier:
+        """Check the laws that hold for any files, whoever has chosen them."""
+        content = frozenset(files.items())
+        if content not in self._judged:
+            dossier = Dossier(self._truth, files, self._earlier)
+            self._check_kept(dossier)
+            self._check_verified(dossier)
+            self._check_sticky(dossier)
+            self._check_fair(dossier)
+            self._check_proof(dossier)
+            if self._earlier:
+                self._check_since(self._earlier, dossier)
+            if self._asks_second_verifier:
+                self._check_second_verifier(dossier)
+            self._judged[content] = dossier
+        self.last = self._judged[content]
+        return self.last
+
+    def _check_kept(self, dossier: Dossier) -> None:
+        if vote := self._truth.last_vote(LIAR):
+            voted = self._truth.state(LIAR, vote.head)
+            if not dossier.holds(voted):
+                is_noticed = dossier.report.problems or dossier.level == "leaf"
+                require(is_noticed, "1 kept: VERIFIED without the entries that a vote keeps", dossier)
+                return
+            require(dossier.end.continues(voted), "1 kept: the log lacks what a vote keeps", dossier)
+            require(self._truth.stands(dossier.end), "4 fair: a replaced key continues the log", dossier)
+        final = dossier.final()
+        is_kept = _is_split(final) or all(map(dossier.end.continues, final))
+        require(is_kept, "1 kept: a certified entry does not count", dossier)
+        cut_off = {state.head.root for state in dossier.certified() if state not in final}
+        reported = {state.root for state in dossier.report.voted_away if f"/{LIAR}/" in state.origin}
+        require(cut_off == reported, "1 kept: the report misstates what a vote has cut off", dossier)
+
+    def _check_verified(self, dossier: Dossier) -> None:
+        """A VERIFIED log is valid, others have signed its end, and no pinned card is missing."""
+        if dossier.report.problems:
+            return
+        end = dossier.end
+        require(all(state.is_valid for state in end.eras()), "4 fair: an invalid entry is VERIFIED", dossier)
+        if dossier.level == "leaf" or LIAR not in self._truth.world.roster.agencies:
+            return
+        is_signed = any(state.continues(end) for state in dossier.certified())
+        require(is_signed, "1 kept: VERIFIED on the owner's word", dossier)
+        roster = self._truth.world.roster
+        cards = {card.hash for state in dossier.held for card in state.authority.cards}
+        for name in roster.agencies.keys() - {LIAR}:
+            pin = dossier.certified(name)[-1].authority.adopts[-1].pins_under(roster).get(LIAR)
+            require(not pin or pin[1] in cards, "1 kept: VERIFIED without a card that others pin", dossier)
+
+    def _check_sticky(self, dossier: Dossier) -> None:
+        if dossier.has_open_fork(dossier.settled_era()):
+            require(dossier.is_forked, "3 sticky: an open fork is not reported", dossier)
+        repairs = [str(state.log.origin) for state in dossier.end.eras() if state.era > 1]
+        reported = [repair.origin for repair in dossier.report.repairs if f"/{LIAR}/" in repair.origin]
+        require(repairs == reported, "3 sticky: a repair is not reported", dossier)
+
+    def _check_fair(self, dossier: Dossier) -> None:
+        for problem in dossier.faults:
+            is_blamed = problem.agency != LIAR and problem.fault != "bundle"
+            require(not is_blamed, f"4 fair: an honest agency is blamed for {problem.code}", dossier)
+        is_whole = all(problem.code == "log.forked" for problem in dossier.faults)
+        if dossier.is_forked and is_whole and not self._truth.last_vote(LIAR):
+            signed = [state for state in self._truth.states_of(LIAR) if state.era >= dossier.settled_era()]
+            is_claimed = self._truth.claimed_era >= dossier.settled_era()
+            is_guilty = is_claimed or _is_split([*signed, *dossier.final()])
+            require(is_guilty, "4 fair: a closed fork is held open", dossier)
+        if self._mark.author in dossier.end.authority.revoked:
+            require(self._mark.author in self._truth.revoked, "4 fair: an invented revocation holds", dossier)
+
+    def _check_proof(self, dossier: Dossier) -> None:
+        """Law 6: the proof of the teacher's mark verifies only if the mark counts, and then it does."""
+        if any(problem.agency == LIAR for problem in dossier.faults):
+            return
+        end = dossier.end
+        counts = self._mark.entry_id in end.log.entry_ids() and self._mark.author not in end.authority.stolen
+        is_held = any(
+            state.era == 1 and self._mark.entry_id in state.log.entry_ids() for state in dossier.held
+        )
+        source = MemorySource(dossier.files)
+        report = verify_proof(self._proof, source, self._truth.world.ledger_id, _verify_many)
+        is_same = (counts and is_held) == (report.verdict == "verified")
+        require(is_same, f"6 agreed: the proof is {report.verdict}", f"{report.problems}\n{dossier}")
+
+    def _check_since(self, earlier: Dossier, later: Dossier) -> None:
+        """Laws 1, 3 and 5 for an auditor who has kept an earlier dossier."""
+        report = compare_with_earlier(earlier.audit, later.audit)
+        detail = f"{earlier}\n{later}\n{report.problems}"
+        if not all(map(later.end.continues, earlier.final())):
+            faults = [problem for problem in report.problems if problem.code != "log.level"]
+            require(faults, "1 kept: --since misses that a certified entry is gone", detail)
+        if earlier.has_open_fork(max(earlier.settled_era(), later.settled_era())):
+            require(findings_of(report).forks, "3 sticky: --since forgets a fork", detail)
+        elif earlier.held and not later.report.problems and all(map(later.holds, earlier.held)):
+            is_kept = all(map(later.end.continues, earlier.final()))
+            is_closed = is_kept and later.settled_era() > max(state.era for state in earlier.held)
+            require(
+                not (is_closed and findings_of(report).forks), "5 healing: --since reopens a fork", detail
+            )
+
+    def _check_second_verifier(self, dossier: Dossier) -> None:
+        ours = facts(dossier.report)
+        theirs = second_verifier.verify(dossier.files, self._truth.world.ledger_id, dossier.level)
+        for name, value in ours.items():
+            detail = f"ours {value}\ntheirs {theirs[name]}\n{dossier}" if value != theirs[name] else ""
+            require(not detail, f"6 agreed: the second verifier differs in `{name}`", detail)

@@ -1,0 +1,193 @@
+"""Known attacks as games. The oracle judges each move, and the assertions show that the attack took place.
+
+After `found` with several agencies, state 4 is the liar's adopt, which is certified.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from ledger.origin import ERA_MAX
+from ledger.verify.findings import findings_of
+from node.replicas.forks import BRANCHES_MAX
+from tests.adversary.command import Table
+from tests.adversary.game import Game
+from tests.adversary.truth import LIAR
+
+
+@pytest.fixture(params=["in memory", pytest.param("on nodes", marks=pytest.mark.slow)])
+def game(request: pytest.FixtureRequest) -> Iterator[Game]:
+    with Table(on_nodes=request.param == "on nodes").new_game() as made:
+        yield made
+
+
+def is_certified(game: Game) -> bool:
+    """Return whether a certificate of the liar's last state exists."""
+    return game.truth.is_certified(game.liar.states[-1])
+
+
+def headline(game: Game) -> str:
+    return findings_of(game.laws.last.report).headline
+
+
+def test_the_founder_cannot_return_to_being_alone(game: Game) -> None:
+    game.found(size=3)
+    game.open(on=1, version="first", false_list="empty")
+    game.audit()
+    assert headline(game) == "forked"
+    assert game.laws.last.end is game.liar.states[4]
+    game.heal()
+
+
+def test_a_repair_made_alone_stays_closed_when_others_join(game: Game) -> None:
+    game.found(size=1)
+    game.write()
+    game.open(on=3)
+    game.admit()
+    game.write(kind="adopt", ask="")
+    game.hand_over()
+    assert game.laws.last.faults == []
+
+
+def test_two_liars_among_seven_cannot_release_a_witness(game: Game) -> None:
+    """The accomplice f cosigns both sides, so that a, b and c see three agencies against theirs."""
+    game.found(size=7)
+    game.write(to="abc", hides=True)
+    assert is_certified(game)
+    game.write(on=4, to="de")
+    game.gossip()
+    game.open()
+    assert game.truth.cosignatures.signers(game.liar.states[-1]) == {LIAR, *"def"}
+
+
+def test_different_endings_do_not_release_the_certified_part(game: Game) -> None:
+    game.found(size=4)
+    game.write(hides=True, ask="ab")
+    assert is_certified(game)
+    game.split(hides=True)
+    game.gossip()
+    game.open(on=4)
+    assert not is_certified(game)
+
+
+def test_a_witness_follows_the_others_out_of_a_lost_branch(game: Game) -> None:
+    game.found(size=4)
+    game.split(groups="one")
+    game.gossip()
+    game.open()
+    assert "a" in game.truth.cosignatures.signers(game.liar.states[-1])
+
+
+def test_a_second_history_after_the_witnesses_have_left_reads_forked(game: Game) -> None:
+    game.found(size=4)
+    game.write(to="ab", hides=True)
+    game.write(on=4, to="c")
+    game.leave(who=0)
+    game.leave(who=0)
+    game.open()
+    assert is_certified(game)
+    game.hand_over()
+    assert headline(game) == "forked"
+    game.heal()
+
+
+def test_a_second_history_that_newcomers_certify_reads_forked(game: Game) -> None:
+    """The founder shows the newcomers an era that skips roster version 2."""
+    game.found(size=2)
+    game.admit(count=2)
+    game.open(on=1, to="bc")
+    assert is_certified(game)
+    game.audit()
+    assert headline(game) == "forked"
+    game.heal()
+
+
+def test_a_silent_partner_blocks_nobody_once_it_is_expelled(game: Game) -> None:
+    """The admission before the expulsion must not need the liar's cosignature for ever."""
+    game.found(size=2)
+    game.sulk()
+    game.admit()
+    game.audit()
+    assert headline(game) == "incomplete"
+    game.heal()
+    assert game.laws.last.report.rests_on == "quorum"
+
+
+def test_a_newcomer_who_never_opens_its_log_can_be_dropped(game: Game) -> None:
+    game.found(size=3)
+    game.admit(opens=False)
+    game.heal()
+
+
+def test_an_old_draft_does_not_cut_off_what_was_certified_since(game: Game) -> None:
+    game.found(size=3)
+    game.draft()
+    game.write(hides=True)
+    assert is_certified(game)
+    game.heal()
+    assert game.laws.last.end is game.liar.states[-1]
+
+
+def test_a_vote_that_cuts_off_certified_entries_is_reported(game: Game) -> None:
+    game.found(size=3)
+    game.draft()
+    game.write()
+    game.vote(may_cut=True)
+    game.heal()
+    assert game.laws.last.report.voted_away
+
+
+def test_a_new_root_key_continues_a_log_of_which_the_vote_keeps_nothing(game: Game) -> None:
+    game.found(size=2)
+    game.propose(on=0)
+    game.vote(expels=False, may_cut=True)
+    game.heal()
+    assert game.laws.last.end.kept.size == 0
+
+
+def test_a_repair_keeps_no_branch_for_being_long(game: Game) -> None:
+    game.found(size=3, has_root=False)
+    game.write(kind="adopt", pins="invented")
+    game.write()
+    for _ in range(BRANCHES_MAX + 1):
+        game.write(on=4, kind="revoke as stolen", ask="")
+    game.repair()
+    assert game.laws.last.end.kept == game.liar.states[4].head
+
+
+@pytest.mark.parametrize("jump", [1, ERA_MAX])
+def test_a_thiefs_certified_era_does_not_block_the_true_one(game: Game, jump: int) -> None:
+    """The honest logs have pinned the card of that era, and stay certified."""
+    game.found(size=3)
+    game.draft()
+    game.open(jump=jump)
+    game.vote(expels=False, may_cut=True)
+    game.heal()
+    assert game.laws.last.end.era == 2
+
+
+def test_the_partners_pin_reveals_an_omitted_era(game: Game) -> None:
+    game.found(size=2)
+    game.open()
+    game.gossip()
+    game.hand_over(on=4, adds="instead")
+    assert headline(game) == "incomplete"
+
+
+def test_a_restored_witness_does_not_complete_a_second_quorum(game: Game) -> None:
+    game.found(size=4)
+    game.write(to="ac", hides=True)
+    assert is_certified(game)
+    game.restore()
+    game.open(on=4)
+    assert not is_certified(game)
+    game.heal()
+
+
+def test_an_address_on_a_card_cannot_spoil_the_key_file(game: Game) -> None:
+    game.found(size=2)
+    game.write(kind="card", text="roster.adopt")
+    game.audit()
+    assert headline(game) == "verified"
