@@ -182,6 +182,7 @@ class MemoryNode:
             valid_size=lambda branch: branch.valid_size,
             cards=self.cards,
             cosigned=[state.head for state in self._cosigned.get(agency, ())],
+            hour=HOUR,
             is_alone=False,
         )
 

@@ -229,7 +229,7 @@ class OnNodes:
                         self._truth.cosignatures.add(state.at(size), [line])
 
     def voter_facts(self, name: str, agency: str) -> VoterFacts[StoredBranch]:
-        return voter_facts(self._node(name).witnessing.cosignature_history, agency)
+        return voter_facts(self._node(name).witnessing.cosignature_history, agency, HOUR)
 
     def repair(self, name: str, changes: repair.EraChanges) -> None:
         config = self._install(name).config()

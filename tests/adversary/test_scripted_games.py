@@ -147,6 +147,15 @@ def test_a_new_root_key_continues_a_log_of_which_the_vote_keeps_nothing(game: Ga
     assert game.laws.last.end.kept.size == 0
 
 
+def test_a_vote_keeps_no_entry_from_the_future(game: Game) -> None:
+    """The new era would inherit the hour, and no witness would cosign it."""
+    game.found(size=2, ask="")
+    game.write(hours_later=2400)
+    game.propose()
+    game.heal(expels=False)
+    assert game.laws.last.end.kept == game.liar.states[4].head
+
+
 def test_a_repair_keeps_no_branch_for_being_long(game: Game) -> None:
     game.found(size=3, has_root=False)
     game.write(kind="adopt", pins="invented")
