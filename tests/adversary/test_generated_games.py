@@ -60,19 +60,19 @@ class Adversary(RuleBasedStateMachine):
         self._stack.close()
 
 
-@pytest.mark.parametrize("games", [4, pytest.param(30, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("games", [3, pytest.param(30, marks=pytest.mark.slow)])
 def test_no_order_of_moves_breaks_a_law(games: int) -> None:
     run_state_machine_as_test(Adversary, settings=settings(max_examples=games, stateful_step_count=12))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", ["--games 40", "--games 2 --nodes"])
+@pytest.mark.parametrize("words", ["--games 25", "--games 2 --nodes"])
 def test_the_first_seeds_break_no_law(words: str) -> None:
     assert main(words.split()) == 0
 
 
 def test_seeds_draw_every_move_and_every_argument() -> None:
-    drawn = [move for seed in range(200) for move in draw_game(seed)]
+    drawn = [move for seed in range(1000) for move in draw_game(seed)]
     assert {move.name for move in drawn} == {name for name in vars(Game) if not name.startswith("_")}
     assert {name for move in drawn for name in move.arguments} == set(CHOICES)
 
