@@ -156,6 +156,16 @@ def test_a_vote_keeps_no_entry_from_the_future(game: Game) -> None:
     assert game.laws.last.end.kept == game.liar.states[4].head
 
 
+def test_an_honest_log_can_pin_the_same_card_again(game: Game) -> None:
+    """The liar's era has a second card number 1, and the vote brings the first one back on the same day."""
+    game.found(size=3, ask="")
+    game.draft()
+    game.open(on=0, ask="")
+    game.heal()
+    pins = [placed.adopt.cards.get(LIAR) for placed in game.laws.last.certified("a")[-1].authority.adopts]
+    assert pins[1] == pins[3] != pins[2]
+
+
 def test_a_repair_keeps_no_branch_for_being_long(game: Game) -> None:
     game.found(size=3, has_root=False)
     game.write(kind="adopt", pins="invented")
