@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -268,10 +268,10 @@ class OnNodes:
         return [peer.node for peer in self._net.peers.values()]
 
 
-def _what_matters(standing: Standing[StoredBranch]) -> frozenset[object]:
-    """Return the ends of a log and of its open forks, and its certified states."""
+def _what_matters(standing: Standing[StoredBranch]) -> Hashable:
+    """Return the ends of a log and of its open forks, and its newest certified state."""
     ends = {standing.end, *(branch.head for branch in standing.open_branches())}
-    return frozenset(ends if standing.is_gone else {*ends, *standing.certified[-1:]})
+    return frozenset(ends), () if standing.is_gone else tuple(standing.certified[-1:])
 
 
 def _log_key(node: Node) -> bytes | None:
