@@ -15,28 +15,18 @@ from ledger.forks import final_head, repair
 from ledger.forks.branches import Branches
 from ledger.forks.reasons import KEY_STOLEN
 from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
-from ledger.forks.witness_rule import LogFacts, why_not_cosign
+from ledger.forks.witness_rule import HOURS_AHEAD_MAX, LogFacts, timely_size, why_not_cosign
 from ledger.governance.authorization import SignedCard
-from ledger.governance.quorum import format_card_entries, witness_verifier
+from ledger.governance.quorum import format_card_entries
 from ledger.origin import ERAS_AHEAD_MAX, Head
-from ledger.tlog.note import parse_line
 from node.reconcile.repair import EraChanges
 from node.witness.pinning import wanted_adopt
-from node.witness.witness import HOURS_AHEAD_MAX, cosignatures_first
+from node.witness.witness import cosignatures_first
 from tests.adversary import trees
 from tests.adversary.agencies import Cosigner
 from tests.adversary.truth import LIAR, Cosignatures, State, Truth, cosignature
 from tests.support.forked_logs import sign_opening
 from tests.support.memory_ledger import HOUR, Files, judged
-
-
-def _is_timely(state: State) -> bool:
-    return state.hour <= HOUR + HOURS_AHEAD_MAX
-
-
-def _sound_size(branch: State) -> int:
-    """Return how many first leaves of a branch are valid, and not dated in the future."""
-    return sum(_is_timely(branch.at(size)) for size in range(1, branch.valid_size + 1))
 
 
 class MemoryNode:
@@ -72,11 +62,6 @@ class MemoryNode:
 
     def holds(self, state: State) -> bool:
         return not state.path or any(branch.extends(state) for branch in self.branches.get(state.agency, ()))
-
-    def has_liars_key(self, line: str) -> bool:
-        """Return whether a stored card has the key of one of the liar's cosignatures."""
-        cards = (card.card for branch in self.branches.get(LIAR, ()) for card in branch.authority.cards)
-        return any(witness_verifier("test", LIAR, card).key_id == parse_line(line).key_id for card in cards)
 
     def pull(self, other: MemoryNode) -> None:
         for agency, held in other.branches.items():
@@ -165,7 +150,7 @@ class MemoryNode:
             cosigned_by_all=lambda: self._cosigned_by_all(agency),
         )
         with suppress(MissingData):
-            return _is_timely(state) and why_not_cosign(state.head, facts) is None
+            return state.hour <= HOUR + HOURS_AHEAD_MAX and why_not_cosign(state.head, facts) is None
         return False
 
     def _cosigned_by_all(self, agency: str) -> dict[str, list[Head]]:
@@ -231,7 +216,7 @@ class MemoryNode:
                 name: max(heads, key=lambda head: (head.era, head.size, head.root))
                 for name, heads in cosigned.items()
             },
-            sound={branch.head: _sound_size(branch) for branch in held}
+            sound={branch.head: timely_size(branch, branch.valid_size, HOUR) for branch in held}
             | {branch.head: 0 for branch in ended},
             signed={branch.head: range(1, branch.head.size) for branch in held},
             final_head=limits.end if limits.has_ended(standing.last_era) else None,
@@ -294,7 +279,7 @@ class InMemory:
         restored_last = sorted(self._nodes.values(), key=lambda node: node.own.era)
         for owner in self._nodes.values():
             if LIAR not in self._nodes:
-                owner.known.add(owner.own, filter(owner.has_liars_key, liar(owner.own.note)))
+                owner.known.add(owner.own, liar(owner.own.note))
             lines = Cosignatures()
             lines.add(owner.own, owner.known.lines.get(owner.own, ()))
             for witness in restored_last:
