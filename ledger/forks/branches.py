@@ -18,8 +18,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
-from ledger.errors import Malformed, MissingData
-from ledger.log.leaf import parse_leaf
+from ledger.errors import MissingData
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
 
@@ -226,21 +225,3 @@ def _sort_key(branch: BranchReader) -> tuple[int, int, bytes]:
 
 def _era(head: Head) -> int:
     return head.era
-
-
-def is_misplaced(leaves: Iterable[bytes]) -> bool:
-    """Return whether the last of these leaves follows a history other than the one that its chain names.
-
-    Such a leaf must not give a branch its name, which belongs to the branch that has it in the right place.
-    Bytes that are no leaf name no history.
-    """
-    is_chained = True
-    last_hash = prev = None
-    for raw in leaves:
-        try:
-            prev = parse_leaf(raw).prev
-        except Malformed:
-            prev = None
-        is_chained = is_chained and last_hash in (None, prev)
-        last_hash = leaf_hash(raw)
-    return prev is not None and not is_chained

@@ -72,7 +72,7 @@ class ForkPulls:
         reconcile = reconcile_of(parse_leaf(opening).entry)
         assert reconcile is not None, "only the kept state can be missing"
         earlier = replace(origin, era=reconcile.kept.era)
-        await self._run_in_db_thread(self._replicas.forks.await_kept, self._source, origin, reconcile.kept)
+        await self._await_kept(ask, origin, MAIN, opening)
         if await self._run_in_db_thread(self._replicas.forks.count, earlier):
             await self.fetch_forks(ask, earlier, None if names is None else [MAIN, *names.get(earlier, ())])
         return await self._run_in_db_thread(self._replicas.begin_replica, origin, opening)
@@ -187,7 +187,15 @@ class ForkPulls:
                 "needed to verify the signature",
                 origin,
             )
+        await self._await_kept(ask, origin, branch, opening)
         return opening
+
+    async def _await_kept(self, ask: Ask, origin: Origin, branch: str, opening: bytes) -> None:
+        """Claim room for the state that a branch's opening keeps."""
+        if origin.era > 1 and (fetched := await ask(partial(fetch_checkpoint, origin, branch))):
+            size = fetched[1].size
+            claim_room = partial(self._replicas.forks.await_kept, self._source, origin, opening, size)
+            await self._run_with_tiles(ask, origin, branch, FetchedTiles(size), claim_room)
 
     async def _pull(
         self, ask: Ask, origin: Origin, fork_point: ForkPoint, branch: str, opening: bytes | None

@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from itertools import islice, zip_longest
 
 from ledger.crypto import VerifyMany
-from ledger.errors import Malformed, MissingData, Refused, VerificationError
+from ledger.errors import Malformed, MissingData, Refused, VerificationError, Violation
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import check_version, later_version, parse_leaf
@@ -162,7 +162,7 @@ class Replica:
         """Continue a copy after ``state``, the state of the stored leaves from `StoredLogs.state`.
 
         ``before`` tells whether an earlier era has an entry. If ``branch`` is not the main branch, the copy
-        also accepts leaves that break a rule: the log key signed them, but they belong to no log.
+        also accepts most invalid leaves: the log key signed them, but they belong to no log.
         """
         self.state = state
         self.branch = branch
@@ -268,8 +268,8 @@ class Replica:
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
-        Raise `Refused` if an opening or a leaf of the main branch breaks a rule, and `MissingData` if a
-        verdict needs data that is not stored.
+        Raise `Refused` if a leaf of the main branch breaks a rule, or any leaf breaks the chain. Raise
+        `MissingData` if a verdict needs data that is not stored.
         """
 
         def is_seen(entry_id: bytes) -> bool:
@@ -278,7 +278,7 @@ class Replica:
         state, judged = extend(state, raws, is_seen, check_signatures)
         violations = [violation for leaf in judged for violation in leaf.violations]
         refusals = [violation for violation in violations if violation.rule.error is not MissingData]
-        if refusals and (self.branch == MAIN or refusals[0].index == 0):
+        if refusals and (self.branch == MAIN or any(map(_breaks_the_chain, refusals))):
             raise Refused(tuple(refusals))
         if len(violations) > len(refusals):
             raise MissingData(str(next(violation for violation in violations if violation not in refusals)))
@@ -318,6 +318,15 @@ class Replica:
             return True
         index = self._store.find_entry(str(self.origin), entry_id, self.branch)
         return index is not None and index < self.state.size  # an empty copy may replace a void branch
+
+
+def _breaks_the_chain(breach: Violation) -> bool:
+    """Return whether not even a side branch may have a violation.
+
+    A branch gets its keys from its opening. It gets its name from a leaf, and only in a hash chain does a
+    leaf belong to a single history.
+    """
+    return breach.index == 0 or breach.rule.name in {"leaf.form", "leaf.prev"}
 
 
 def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ledger.crypto import is_signature
-from ledger.errors import MissingData, VerificationError
-from ledger.forks.branches import is_misplaced
+from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.forks.standing import limits_of
 from ledger.governance.events import Adopt, Card, parse_governance
 from ledger.governance.roster import Roster
@@ -24,7 +24,6 @@ from ledger.tlog.merkle import (
     CompactRange,
     check_consistency,
     check_inclusion,
-    leaf_hash,
     prove_consistency,
     prove_inclusion,
     root_at,
@@ -110,17 +109,19 @@ class PublishedBranch:
         check_inclusion(hash_, index, end.size, prove_inclusion(self.reader, index, end.size), end.root)
         return hash_
 
-    def is_misplaced(self, index: int) -> bool:
-        """Return `ledger.forks.branches.is_misplaced` for a leaf; also True if the bundles are false."""
+    def is_chained(self, size: int) -> bool:
+        """Return whether the first ``size`` leaves form a hash chain, so that the last stands for all."""
+        tiles = bundles_of(0, self.checkpoint.size)
+        leaves = (raw for tile in tiles for raw in decode_bundle(self.read_required(tile), tile.width))
         tree = CompactRange()
-
-        def leaves() -> Iterator[bytes]:
-            for bundle in bundles_of(0, self.checkpoint.size):
-                for raw in decode_bundle(self.read_required(bundle), bundle.width):
-                    tree.append(leaf_hash(raw))
-                    yield raw
-
-        return is_misplaced(islice(leaves(), index + 1)) or not self.has_state(tree.size, tree.root())
+        last_hash = None
+        with suppress(Malformed):
+            for leaf in map(parse_leaf, islice(leaves, size)):
+                if last_hash not in (None, leaf.prev):
+                    break
+                last_hash = leaf.hash
+                tree.append(last_hash)
+        return tree.size == size and self.has_state(size, tree.root())
 
     def judge_after(
         self, state: ChainState, progress: Progress
