@@ -174,6 +174,7 @@ class Replicas:
         if new:
             self.index.note_change(origin)
             self.later_format -= {origin.agency}
+            self.forks.compare_with_side_branches(origin)
             if self.forks.evidence.unexplained(str(origin)):
                 self.forks.after_new_leaves(origin)
             self.published.publish(origin)

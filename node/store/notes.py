@@ -75,8 +75,7 @@ class VoteNote:
     """The logs that the agency has voted to end in a roster version."""
 
     version: int
-    ends: dict[str, list[int]]
-    """Era and size of each final head, by agency."""
+    agencies: list[str]
     reviewed: str = ""
     """The hash of the draft, in hex, once the operator has seen what it cuts off."""
 

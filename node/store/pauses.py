@@ -1,6 +1,6 @@
 """Keeps the two pauses that an operator's commands order while a roster vote ends a log.
 
-A voter cosigns nothing beyond the end for which it has voted, and an agency that leaves records nothing. The
+A voter cosigns nothing of a log that it has voted to end, and an agency that leaves records nothing. The
 node looks at these files each time before it signs, so a pause begins at once and outlasts a restart.
 """
 
@@ -28,7 +28,7 @@ def is_leaving(directory: Path) -> bool:
 
 
 def open_vote(directory: Path, rosters: Sequence[Roster]) -> VoteNote | None:
-    """Return the log ends for which the agency has voted; None once the roster has that version."""
+    """Return the logs that the agency has voted to end; None once the roster has that version."""
     vote = read_note(directory / VOTE_FILE, VoteNote)
     return vote if vote is not None and vote.version > rosters[-1].version else None
 
@@ -36,7 +36,6 @@ def open_vote(directory: Path, rosters: Sequence[Roster]) -> VoteNote | None:
 def why_paused(directory: Path, rosters: Sequence[Roster], checkpoint: Checkpoint) -> str | None:
     """Return why the node's own vote forbids cosigning a checkpoint, or None."""
     vote = open_vote(directory, rosters)
-    log = parse_origin(checkpoint.origin)
-    if vote is None or log.agency not in vote.ends or [log.era, checkpoint.size] <= vote.ends[log.agency]:
+    if vote is None or parse_origin(checkpoint.origin).agency not in vote.agencies:
         return None
     return Sentence("its agency has voted to end this log in version {version} of the roster", vote.version)

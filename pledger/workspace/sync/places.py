@@ -207,10 +207,11 @@ def prove_place(receipt: bytes, entry_id: bytes, agency: str, cards: Cards) -> P
         raise VerificationError("a roster version has ended the log {origin} before this entry", place.origin)
     limits = cards.limits[agency]
     is_newest = cards.logs_of(agency)[-1].name == place.checkpoint.origin
-    if place.is_certified or (is_newest and not limits.has_ended(place.origin.era)):
+    final = [head for head in limits.heads if head.era == place.origin.era]  # a vote outranks a certificate
+    if (place.is_certified and not final) or (is_newest and not limits.has_ended(place.origin.era)):
         return place
     kept = [later.kept for later in cards.eras_keeping(place.origin, place.index) if later.kept]
-    for head in [head for head in limits.heads if head.era == place.origin.era] or kept:
+    for head in final or kept:
         if (yield from _is_kept(place, head)):
             return place
     raise VerificationError(
@@ -239,7 +240,10 @@ def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace
     for later in cards.eras_keeping(place.origin, place.index):
         assert later.opening_id is not None and later.kept is not None
         with suppress(ProblemAnswer, Malformed, VerificationError):
-            opening = yield from fetch_place(later.opening_id, cards)
+            opening = judge_receipt((yield from fetch_receipt(later.opening_id)), later.opening_id, cards)
+            if (opening.checkpoint.origin, opening.index) != (later.card.origin, 0):
+                continue
+            opening = yield from certify_by_repair(opening, cards)
             if opening.is_certified and (yield from _is_kept(place, later.kept)):
                 return replace(_with_cosigners(place, opening.cosigned, cards), is_certified=True)
     return place

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
@@ -13,14 +14,15 @@ from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
-from ledger.origin import Head, Place
+from ledger.origin import Head, Origin, Place
 from ledger.proofs.proof import verify_proof
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit, verify
-from ledger.verify.report import Level
+from ledger.verify.report import Level, Report
 from ledger.verify.since import compare_with_earlier, states_of
+from pledger.dossier.sources import branches_in
 from tests.support.both_verifiers import judge
 from tests.support.forked_logs import (
     cut,
@@ -369,3 +371,84 @@ def test_a_proof_notices_that_the_era_which_reports_the_theft_is_left_out() -> N
     files = certified(tree(log), log)
     assert codes(judge(files, log)) == ["log.missing"]
     assert proof_codes(log, 3, files, "certified") == ["log.missing"]
+
+
+@dataclass
+class Server(MemorySource):
+    """Lists branches but no files, like a node. ``first`` has the first answers for some files."""
+
+    first: dict[str, list[bytes]] = field(default_factory=dict)
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        return (
+            self.first[path].pop()
+            if self.first.get(path)
+            else super().read(path, offset, bytes_max=bytes_max)
+        )
+
+    def branches(self, origin: Origin) -> list[str]:
+        return list(branches_in(MemorySource(self.files), origin))
+
+    def names(self) -> None:
+        return None
+
+
+def blame(report: Report) -> list[str]:
+    return [problem.code for problem in report.problems if problem.fault == "owner"]
+
+
+def test_a_server_cannot_call_a_true_checkpoint_unexplained() -> None:
+    [log] = pinned([2])
+    path = "log/district/1/unexplained/0"
+    files = tree(log) | {path: log.checkpoint(4)}
+    assert codes(verify(Server(files), log.world.ledger_id)) == []
+    assert blame(verify(Server(files, {path: [b""]}), log.world.ledger_id)) == []
+
+
+def test_a_transition_on_an_older_copy_is_no_fork_where_files_cannot_be_listed() -> None:
+    log = founder("centre", "sport")
+    transition, log.kept = log.cosigned(ALL), {}
+    work(log)
+    older = replace(cut(log), kept={"certified/2": transition})
+    work(log)
+    files = tree(log) | older.files(branch=leaf_hash(log.leaves[0]))
+    assert codes(verify(MemorySource(files), log.world.ledger_id)) == []
+    assert codes(verify(Server(files), log.world.ledger_id)) == []
+
+
+def test_one_lost_file_hides_no_certified_and_forked_era_of_the_new_root_key() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    log.kept = {"checkpoint.certified": log.cosigned(ALL)}
+    for name in ("centre", "sport"):
+        adopt(log.world.logs[name])
+    replace_root(log, end, 2)
+    one = dishonest(era_after([log], end, 2), nothing(end), by="root 2")
+    two = cut(one)
+    work(one)
+    work(two)
+    files = certified(tree(log, eras=(one,)), one) | {"log/district/2/evidence/0": evidence_of(one, two)}
+    assert headline(files, log) == "forked"
+    del files["log/district/2/checkpoint"]
+    assert codes(judge(files, log, "certified")) == ["log.missing"]
+
+
+def test_a_certified_checkpoint_beyond_the_earlier_dossier_binds_the_later_one() -> None:
+    log, side = pinned([3, 2])
+    piece = {"log/district/1/unexplained/0": side.cosigned(ALL)}
+    assert headline(tree(log) | piece, log) != "verified"
+    assert headline_since(tree(cut(log, 3)) | piece, tree(log), log) != "verified"
+
+
+def test_a_void_main_branch_fails_no_proof_that_is_newer_than_the_copy() -> None:
+    [log] = pinned([1])
+    end = head_of(log.state)
+    void = dishonest(era_after([log], end, 2, "thief"), nothing(end))
+    replace_root(log, end, 2)
+    era = dishonest(era_after([log], end, 2), nothing(end), by="root 2")
+    era.take(era.leaf(era.private(RECORDS), hour=era.state.hour))
+    clean = tree(log, eras=(era,))
+    files = tree(log, eras=(void,)) | era.files(branch=leaf_hash(era.leaves[0]))
+    work(era)
+    assert proof_codes(era, 1, clean) == []
+    assert proof_codes(era, 1, files) == []

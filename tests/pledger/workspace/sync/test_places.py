@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
 
-from ledger.errors import VerificationError
+from ledger.errors import LedgerError, VerificationError
 from ledger.governance.quorum import format_card_entries
 from ledger.governance.roster import parse_roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import format_proof
+from pledger.protocol.messages import Procedure
+from pledger.workspace.sync import places
 from pledger.workspace.sync.places import Cards, judge_receipt, parse_cards, prove_place
 from tests.support.forked_logs import cut, reopened
 from tests.support.ledger_files import ALL, ended_at, pinned
@@ -50,3 +53,31 @@ def test_a_receipt_of_another_history_than_the_final_head_proves_nothing() -> No
     entry_id = parse_leaf(other.leaves[3]).header.entry_id
     with pytest.raises(VerificationError, match="has kept the entry"):
         next(prove_place(format_proof(receipt(other, 3)), entry_id, "district", cards_after_vote(kept)))
+
+
+def test_a_cosigned_receipt_of_the_history_that_lost_a_vote_proves_nothing() -> None:
+    kept, lost = pinned([1, 1])
+    entry_id = parse_leaf(lost.leaves[3]).header.entry_id
+    cosigned = format_proof(replace(receipt(lost, 3), checkpoint=lost.cosigned(ALL)))
+    with pytest.raises(VerificationError):
+        list(places.prove_place(cosigned, entry_id, "district", cards_after_vote(kept)))
+
+
+def test_the_receipt_of_an_opening_in_the_kept_era_starts_no_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    log, side = pinned([2, 0])
+    world, opening = log.world, parse_leaf(reopened([log]).leaves[0]).entry
+    side.append(side.leaf(opening))
+    entries = [*(parse_leaf(other.leaves[0]).entry for other in world.logs.values()), opening]
+    cards = places.parse_cards(format_card_entries(entries), [world.roster], world.ledger_id)
+    answer = format_proof(receipt(side, 3))
+
+    def fetch_receipt(entry_id: bytes) -> Procedure[bytes]:
+        yield from ()
+        return answer
+
+    monkeypatch.setattr(places, "fetch_receipt", fetch_receipt)
+    place = places.judge_receipt(
+        format_proof(receipt(log, 3)), parse_leaf(log.leaves[3]).header.entry_id, cards
+    )
+    with suppress(LedgerError):
+        list(places.certify_by_repair(place, cards))
