@@ -54,8 +54,8 @@ class BranchVerifier:
             self.problems.add(("tree.limit", None))
             return None
 
-    def first_leaf(self, size: int = 0) -> bytes:
-        """Return the first leaf of section 12, or no bytes."""
+    def first_leaf(self, size: int = 0) -> bytes | None:
+        """Return the first leaf of section 12, or None if there is none."""
         for width in filter(None, [min(256, size), *range(1, 257)]):
             with suppress(Bad):
                 name = tile_path("entries", 0, width)
@@ -63,7 +63,7 @@ class BranchVerifier:
                 leaves = split_bundle(raw, width)
                 need(len(leaves) == width and sum(2 + len(leaf_bytes) for leaf_bytes in leaves) == len(raw))
                 return leaves[0]
-        return b""
+        return None
 
     def claimed_size(self) -> int:
         """Return s of section 12, or 0 if there is none."""
@@ -78,7 +78,7 @@ class BranchVerifier:
         try:
             size = self.claimed_size()
             need(size)
-            broken, leaf = self.state.copy().step(self.first_leaf(size))
+            broken, leaf = self.state.copy().step(self.first_leaf(size) or b"")
             need(not broken & {"entry.root", "entry.signature"})
             records = [parsed(body) for body in leaf["bodies"]] if leaf else []
             return next(
@@ -144,7 +144,7 @@ class BranchVerifier:
         self.is_whole, card = whole, self.card
         if not (whole or self.leaves):
             opened = self.state.copy()
-            opened.step(self.first_leaf())
+            opened.step(self.first_leaf() or b"")
             card = card_of(opened)
         for name, claim in claims.items():
             self._check(name, claim, card, whole)
