@@ -161,7 +161,7 @@ def put_drafts(agency: Agency) -> None:
         path.parent.mkdir()
         path.write_bytes(raw)
         path.with_suffix(".note").write_bytes(agency.world.sign_roster(draft, ["district"]))
-    notes.write_note(agency.directory / "votes/paused.note", notes.VoteNote(version=1, ends={}))
+    notes.write_note(agency.directory / "votes/paused.note", notes.VoteNote(version=1, agencies=[]))
     note_draft(
         [agency.directory / "signed-drafts.txt"], first.agencies["district"], draft, may_overrule=False
     )
