@@ -38,6 +38,9 @@ class Agencies(Protocol):
     def claim(self, name: str, state: State, note: bytes) -> None:
         """Serve a node a checkpoint without leaves, which the log key of ``state`` has signed."""
 
+    def show_forged(self, name: str, state: State, forged: Files) -> None:
+        """Serve a node the history of a state, with forged files for its last era."""
+
     def ask(self, name: str, state: State, known: Cosignatures) -> Sequence[str]:
         """Ask a witness to cosign a state, showing the lines in ``known``; return its lines, if any."""
 

@@ -120,11 +120,14 @@ class Game:
                 self.agencies.show(name, state, known)
         self.laws.check_unique()
 
-    def claim(self, *, on: int = -1, longer: int = 50, to: str = HONEST) -> None:
-        """Serve a checkpoint with an invented root, so many leaves ``longer`` than a state."""
+    def claim(self, *, on: int = -1, longer: int = 50, forges: str = "", to: str = HONEST) -> None:
+        """Serve what the liar ``forges``, or else an invented root, some leaves ``longer`` than a state."""
         state = self._state(on)
         for name in self._among(to) if state.path else ():
-            self.agencies.claim(name, state, self.liar.claim(state, state.head.size + longer))
+            if forges:
+                self.agencies.show_forged(name, state, self.liar.forge(state, forges))
+            else:
+                self.agencies.claim(name, state, self.liar.claim(state, state.head.size + longer))
 
     def sulk(self) -> None:
         """Stop cosigning the honest logs."""
@@ -145,18 +148,39 @@ class Game:
         if head.era < ERA_MAX:
             self._draft = LogEnd(head=head, next_era=min(head.era + max(jump, 1), ERA_MAX))
 
-    def hand_over(self, *, on: int = -1, adds: str = "all", omits: str = "", junk: str = "") -> None:
+    def hand_over(
+        self,
+        *,
+        on: int = -1,
+        adds: str = "all",
+        omits: str = "",
+        junk: str = "",
+        forges: str = "",
+        changes: str = "",
+        is_copied: bool = False,
+    ) -> None:
         """Give the auditor an honest dossier with changes.
 
         The liar ``adds`` "all" his states, "one" history or "nothing", or puts a history "instead" of his
-        log. He ``omits`` the files whose names contain a text, and adds a ``junk`` file.
+        log. He ``omits`` the files whose names contain a text, and adds a ``junk`` file. What he ``forges``
+        replaces the files of an era. His server ``changes`` files whose names contain a text while they are
+        read. If the dossier ``is_copied``, it goes into the auditor's lasting copy.
         """
         files = self._dossier()
         if adds == "instead":
             files = trees.without(files, f"log/{LIAR}/")
         added = {"all": self._last_states(), "nothing": []}.get(adds, self._state(on).eras())
         files = self._with_lies(files, added)
-        self.laws.check_handed_over(trees.without(files, omits) if omits else files, junk)
+        if forges and self._state(on).path:
+            files = trees.without(files, f"{self._state(on).log.origin.path}/")
+            files |= self.liar.forge(self._state(on), forges)
+        if omits:
+            files = trees.without(files, omits)
+        self.laws.check_handed_over(files, junk)
+        if changes:
+            self.laws.check_changing(files, changes, self.liar.states)
+        if is_copied:
+            self.laws.check_copied(files, junk)
 
     def frame(self) -> None:
         """Give the auditor only the opening of an honest log, and its newest checkpoint as unexplained."""

@@ -45,9 +45,11 @@ class MemoryNode:
         self._cosigned: dict[str, list[State]] = {}
 
     def store(self, new: State) -> None:
-        """Store a branch, unless it skips too many eras. Only a side branch may have invalid leaves."""
+        """Store a chained branch, unless it skips too many eras. Only a side branch may be invalid."""
         held = self.branches.setdefault(new.agency, [])
         if any(branch.extends(new) for branch in held) or not self.holds(new.at(1).before):
+            return
+        if not new.is_valid and not new.is_chained:
             return
         vote = self._truth.last_vote(new.agency)
         eras = [1, vote.next_era if vote else 1, *(branch.era for branch in held)]
@@ -255,6 +257,9 @@ class InMemory:
     def claim(self, name: str, state: State, note: bytes) -> None:
         if self._nodes[name].holds(state.at(1)):
             self._nodes[name].claims[f"{state.log.origin.path}/unexplained/0"] = note
+
+    def show_forged(self, name: str, state: State, forged: Files) -> None:
+        """Do nothing, because a node refuses such files."""
 
     def ask(self, name: str, state: State, known: Cosignatures) -> Sequence[str]:
         return self._nodes[name].cosign(state, known)

@@ -7,21 +7,31 @@ count follows from `truth`. The product's `Standing` is the thing that is judged
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import cached_property
+from contextlib import suppress
+from functools import cached_property, partial
 from itertools import combinations
+from pathlib import Path
 
 from ledger import crypto
+from ledger.errors import LedgerError
 from ledger.governance.quorum import parse_card_entries
+from ledger.origin import parse_origin
 from ledger.proofs.proof import verify_proof
+from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.findings import findings_of
-from ledger.verify.ledger import Audit, audit
+from ledger.verify.ledger import Audit, audit, quiet
 from ledger.verify.report import Level, LogProblem
 from ledger.verify.since import compare_with_earlier, states_of
+from pledger.dossier import archive
+from pledger.dossier.publishing import publish
+from pledger.dossier.sources import branches_in
+from tests.adversary import trees
 from tests.adversary.agencies import Agencies
 from tests.adversary.truth import LIAR, Breach, State, Truth
 from tests.independent_verifier import verifier as second_verifier
 from tests.support.both_verifiers import facts
-from tests.support.memory_ledger import Files, MemorySource
+from tests.support.lying import TwoFacedServer
+from tests.support.memory_ledger import Files, MemorySource, judged
 from tests.support.record_proofs import shown
 
 
@@ -112,6 +122,7 @@ class Laws:
         self._asks_second_verifier = asks_second_verifier
         self._judged: dict[frozenset[tuple[str, bytes]], Dossier] = {}
         self._earlier: Dossier | None = None
+        self._copied: list[Files] = []
         self.last: Dossier | None = None
         """The dossier that was judged last, for scripted games."""
 
@@ -155,9 +166,68 @@ class Laws:
     def check_handed_over(self, files: Files, junk: str) -> None:
         """Judge files that the liar has chosen, and then the same with a junk file."""
         dossier = self._judge(files)
+        if any(p.agency == LIAR and p.code in ("log.missing", "log.forked") for p in dossier.faults):
+            ledger_id = self._truth.world.ledger_id
+            report = verify_proof(self._proof, MemorySource(files), ledger_id, _verify_many, "certified")
+            require(report.problems, "6 agreed: a proof is verified in a missing or forked log", dossier)
         if junk:
             spoiled = self._judge({junk: b"junk"} | files)
             require(spoiled.is_forked or not dossier.is_forked, "3 sticky: a junk file hides a fork", spoiled)
+
+    def check_changing(self, files: Files, part: str, lies: Iterable[State]) -> None:
+        """Law 4 for a server that changes a file after one answer. Only the eras of ``lies`` are guilty."""
+        guilty = {str(state.log.origin) for state in lies}
+        guilty |= {problem.log for problem in self._judge(files).faults if problem.fault == "owner"}
+        for path in [name for name in sorted(files) if part in name]:
+            if later := self._second_answer(path, files[path]):
+                server = TwoFacedServer(files, path, later, 1)
+                report = audit(server, self._truth.world.ledger_id, check_signatures=_verify_many).report
+                for problem in report.problems:
+                    is_fair = problem.fault != "owner" or problem.log.partition("/branch/")[0] in guilty
+                    require(is_fair, f"4 fair: a changing file causes {problem.code}", (path, problem))
+
+    def _second_answer(self, path: str, data: bytes) -> bytes | None:
+        """Return a bundle full of its first leaf, or the oldest checkpoint; None for other files."""
+        if "/tile/entries/" in path:
+            width = int(path.rpartition("/")[2])
+            return encode_bundle(decode_bundle(data, width)[:1] * width)
+        if path.endswith("/checkpoint"):
+            with suppress(KeyError):
+                return trees.state_of(data, self._truth).log.checkpoint(1)
+        return None
+
+    def check_copied(self, files: Files, junk: str) -> None:
+        """Law 6: an export refuses the files, or keeps their fork. `check_healed` judges the lasting copy."""
+        served = trees.with_hash_tiles(files, self._truth)
+        self._copied.append({junk: b"junk"} | served if junk else served)
+        if self._judge(files).is_forked:
+            try:
+                members = dict(archive.members_of(MemorySource(served), self._truth.world.ledger_id))
+            except LedgerError:
+                return
+            exported = self._judge(judged(members))
+            require(exported.is_forked, "6 agreed: an export loses a fork", exported)
+
+    def _copy_with(self, honest: Files) -> Files:
+        """Return a copy that got the liar's files, unless it refused them, and then an honest dossier."""
+        with trees.scratch_folder() as folder:
+            for files in self._copied:
+                with suppress(LedgerError):
+                    self._publish(files, folder)
+            self._publish(trees.with_hash_tiles(honest, self._truth), folder)
+            paths = filter(Path.is_file, Path(folder).rglob("*"))
+            return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+
+    def _publish(self, files: Files, folder: str) -> None:
+        source = MemorySource(files)
+        publish(source, self._truth.world.ledger_id, partial(branches_in, source), folder, quiet)
+
+    def _is_excused(self, problem: LogProblem) -> bool:
+        """The owner's node appends a late entry as soon as it hears of it, unless a vote ended that era."""
+        vote = self._truth.last_vote(LIAR)
+        if problem.code != "log.late_entry":
+            return False
+        return vote is None or parse_origin(problem.log.partition("/branch/")[0]).era >= vote.next_era
 
     def check_draft(self, files: Files, end: State) -> None:
         """Law 1 for an honest draft: it keeps what the drafter's files prove certified."""
@@ -179,13 +249,15 @@ class Laws:
         return not _is_split(state for state in known.lines if known.signers(state) - {LIAR})
 
     def check_healed(self, files: Files, with_all_lies: Files) -> None:
-        """Law 5, on an honest dossier, and on the same with all that the old keys have signed."""
+        """Law 5, on an honest dossier, on the same with all that the old keys signed, and on the copy."""
         for problem in (dossier := self._judge(with_all_lies)).faults:
-            # The owner's node appends a late entry as soon as it hears of it.
-            require(problem.code == "log.late_entry", f"5 healing: old keys cause {problem.code}", dossier)
+            require(self._is_excused(problem), f"5 healing: old keys cause {problem.code}", dossier)
         for problem in (dossier := self._judge(files)).report.problems:
             whose = "the liar's" if problem.agency == LIAR else "an honest"
             raise Breach(f"5 healing: {problem.code} on {whose} log", dossier)
+        if self._copied:
+            for problem in (dossier := self._judge(self._copy_with(files))).report.problems:
+                require(self._is_excused(problem), f"5 healing: {problem.code} stays in a copy", dossier)
 
     def _judge(self, files: Files) -> Dossier:
         """Check the laws that hold for any files, whoever has chosen them."""
@@ -209,7 +281,7 @@ class Laws:
         if vote := self._truth.last_vote(LIAR):
             voted = self._truth.state(LIAR, vote.head)
             if not dossier.holds(voted):
-                is_noticed = dossier.report.problems or dossier.level == "leaf"
+                is_noticed = any(problem.agency == LIAR for problem in dossier.faults)
                 require(is_noticed, "1 kept: VERIFIED without the entries that a vote keeps", dossier)
                 return
             require(dossier.end.continues(voted), "1 kept: the log lacks what a vote keeps", dossier)

@@ -13,7 +13,6 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 from unittest.mock import patch
 
@@ -153,9 +152,14 @@ class OnNodes:
         self._serve(name, state, files)
 
     def claim(self, name: str, state: State, note: bytes) -> None:
-        files = trees.with_branches({}, state.eras(), Cosignatures(), {})
-        self._serve(name, state, files | {f"{state.log.origin.path}/checkpoint": note})
-        self._add_checkpoint(name, format_add_checkpoint(0, [], note))
+        self.show_forged(name, state, {f"{state.log.origin.path}/checkpoint": note})
+
+    def show_forged(self, name: str, state: State, forged: Files) -> None:
+        self._serve(name, state, trees.with_branches({}, state.eras(), Cosignatures(), {}) | forged)
+        note = forged[f"{state.log.origin.path}/checkpoint"]
+        response = self._add_checkpoint(name, format_add_checkpoint(0, [], note))
+        if response.status == 200 and note == state.note:
+            self._truth.cosignatures.add(state, response.body.decode().splitlines())
 
     def _serve(self, name: str, state: State, files: Files) -> None:
         """Serve files, just when the node asks for the liar's log, as it does every few minutes."""
@@ -296,7 +300,7 @@ def on_nodes(truth: Truth) -> Iterator[OnNodes]:
         return failures.Unforeseen(error)
 
     with (
-        TemporaryDirectory(prefix="pledger-", dir="/dev/shm" if Path("/dev/shm").is_dir() else None) as base,
+        trees.scratch_folder() as base,
         patch.object(logging.getLogger("pledger"), "disabled", True),
         patch.object(failures, "note", note),
         closing(_HostileNet(Path(base), truth)) as net,

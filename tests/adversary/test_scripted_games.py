@@ -14,6 +14,7 @@ from ledger.verify.findings import findings_of
 from node.replicas.forks import BRANCHES_MAX
 from tests.adversary.command import Table
 from tests.adversary.game import Game
+from tests.adversary.liar import FORGERIES, NO_ENTRIES
 from tests.adversary.truth import LIAR
 
 
@@ -210,3 +211,81 @@ def test_an_address_on_a_card_cannot_spoil_the_key_file(game: Game) -> None:
     game.write(kind="card", text="roster.adopt")
     game.audit()
     assert headline(game) == "verified"
+
+
+def test_a_source_that_breaks_off_spoils_no_copy(game: Game) -> None:
+    game.found(size=2)
+    game.open(to="")
+    game.hand_over(junk=f"log/{LIAR}/9/checkpoint", is_copied=True)
+    game.heal()
+    assert f"log/{LIAR}/2/tile/entries/000.p/1" in game.laws.last.files
+
+
+def test_an_export_keeps_the_evidence_of_an_era_without_a_checkpoint(game: Game) -> None:
+    game.found(size=2)
+    game.open(to="")
+    game.open(on=4, jump=0, to="")
+    game.hand_over(omits="/2/checkpoint", is_copied=True)
+    assert game.laws.last.is_forked
+
+
+@pytest.mark.parametrize("forgery", [*FORGERIES, "unchained opening"])
+def test_forged_files_spoil_neither_a_node_nor_a_copy(game: Game, forgery: str) -> None:
+    game.found(size=2)
+    game.open(to="")
+    for state in (4, 5):
+        game.claim(on=state, forges=forgery)
+        game.hand_over(on=state, forges=forgery, is_copied=True)
+        assert game.laws.last.report.problems
+    game.heal(expels=False)
+
+
+def test_a_checkpoint_with_an_extension_claims_no_size_in_a_void_era(game: Game) -> None:
+    game.found(size=2)
+    game.vote()
+    game.open()
+    game.hand_over(forges="extension")
+    assert [problem.code for problem in game.laws.last.faults] == ["checkpoint.form"]
+
+
+@pytest.mark.parametrize("kind", [*NO_ENTRIES, "mark"])
+def test_a_broken_leaf_prevents_no_healing(game: Game, kind: str) -> None:
+    game.found(size=2)
+    game.write(on=2, kind=kind, hours_later=-1)
+    assert not game.liar.states[-1].is_valid
+    game.hand_over(is_copied=True)
+    game.heal(expels=False)
+
+
+def test_a_changing_file_does_not_discredit_an_honest_repair(game: Game) -> None:
+    game.found(size=2, has_root=False)
+    game.write(ask="")
+    game.repair()
+    game.hand_over(adds="nothing", changes=f"{LIAR}/1/tile/")
+    assert game.laws.last.report.repairs[0].rejected
+
+
+def test_a_proof_notices_an_omitted_era(game: Game) -> None:
+    game.found(size=4)
+    game.open()
+    game.gossip()
+    game.hand_over(on=4, adds="instead")
+    assert [problem.code for problem in game.laws.last.faults] == ["log.missing"]
+
+
+def test_a_missing_final_head_is_noticed_when_one_agency_is_left(game: Game) -> None:
+    game.found(size=2)
+    game.heal()
+    game.hand_over(on=3, adds="instead")
+    assert game.laws.last.level == "leaf"
+    assert headline(game) == "incomplete"
+
+
+def test_an_era_that_a_vote_has_ended_has_no_late_entries(game: Game) -> None:
+    game.found(size=1)
+    game.admit()
+    game.write(on=2)
+    game.write(on=2, kind="replayed mark", hours_later=1, to="")
+    game.heal(expels=False)
+    game.hand_over()
+    assert game.laws.last.faults == []

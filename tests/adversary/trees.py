@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from itertools import combinations, islice
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from ledger.forks.evidence import prove_fork, prove_openings
 from ledger.log.leaf import parse_leaf
+from ledger.origin import Head, parse_origin
+from ledger.tlog.checkpoint import parse_checkpoint
+from ledger.tlog.note import parse_note
 from tests.adversary.truth import Cards, Cosignatures, State, Truth
-from tests.support.memory_ledger import Files
+from tests.support.memory_ledger import Files, judged
 
 EVIDENCE_MAX = 3
+
+
+def scratch_folder() -> TemporaryDirectory[str]:
+    return TemporaryDirectory(prefix="pledger-", dir="/dev/shm" if Path("/dev/shm").is_dir() else None)
 
 
 def roster_files(truth: Truth) -> Files:
@@ -29,6 +39,8 @@ def with_branches(tree: Files, branches: Iterable[State], known: Cosignatures, c
         folder = branch.log.origin.path
         if not files.get(f"{folder}/checkpoint", branch.note).startswith(branch.note):
             folder += f"/branch/{branch.log.state.head.hex()}"
+            if not branch.is_chained and f"{folder}/checkpoint" in files:
+                continue  # its last leaf has given another branch this name
         files = {f"{folder}/{name}": data for name, data in branch.files.items()} | files
         files |= {f"{folder}/{name}": note for name, note in _certificates(branch, known, cards)}
     return files
@@ -42,6 +54,25 @@ def _certificates(branch: State, known: Cosignatures, cards: Cards) -> Iterator[
             if state.roster.version not in versions:
                 yield f"certified/{state.roster.version}", known.note(state)
         versions.add(state.roster.version)
+
+
+def state_of(note: bytes, truth: Truth) -> State:
+    """Return the state that a checkpoint names; raise `KeyError` for a forged one."""
+    checkpoint = parse_checkpoint(parse_note(note).text)
+    origin = parse_origin(checkpoint.origin)
+    return truth.state(origin.agency, Head(origin.era, checkpoint.size, checkpoint.root))
+
+
+def with_hash_tiles(tree: Files, truth: Truth) -> Files:
+    """Return a tree with the hash tiles and vkeys, which a copy needs and a verdict does not."""
+    derived = {}
+    for path in tree:
+        folder, _, file = path.rpartition("/")
+        if file == "checkpoint":
+            with suppress(KeyError):
+                files = {f"{folder}/{name}": data for name, data in state_of(tree[path], truth).files.items()}
+                derived |= {name: files[name] for name in files.keys() - judged(files).keys()}
+    return derived | tree
 
 
 def evidence_files(branches: Sequence[State]) -> Files:

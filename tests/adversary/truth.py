@@ -7,11 +7,13 @@ has cut off, without asking `ledger.forks`.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
-from itertools import count
+from itertools import count, pairwise
 
 from ledger.entry import Entry
+from ledger.errors import Malformed
 from ledger.forks.branches import START
 from ledger.governance import quorum
 from ledger.governance.authorization import Authority, SignedCard
@@ -95,6 +97,13 @@ class State:
     @cached_property
     def entry(self) -> Entry:
         return parse_leaf(self.log.leaves[-1]).entry
+
+    @cached_property
+    def is_chained(self) -> bool:
+        """Whether each leaf of the era parses, and names the leaf before it."""
+        with suppress(Malformed):
+            return all(one.hash == after.prev for one, after in pairwise(map(parse_leaf, self.log.leaves)))
+        return False
 
     @cached_property
     def path(self) -> tuple[State, ...]:
@@ -260,6 +269,10 @@ class Truth:
     def write(self, state: State, entry: Entry, hours_later: int = 0) -> State:
         """Return the state after one more entry, valid or not."""
         return self._append(state, state.log, state.log.leaf(entry, hour=state.hour + hours_later))
+
+    def write_raw(self, state: State, raw: bytes) -> State:
+        """Return the state after any bytes in the place of a leaf."""
+        return self._append(state, state.log, raw)
 
     def branch(self, agency: str, era: int, leaves: Sequence[bytes]) -> State:
         """Return the last state of a branch, given all leaves of its era."""
