@@ -249,12 +249,13 @@ def test_an_auditor_finds_at_every_size_what_the_replica_found(change: Callable[
         files = others | made.log.files(size)
         report = verify(MemorySource(files), made.world.ledger_id)
         agreed(files, made.world.ledger_id)
-        found: dict[int, Rules] = {}
+        found: dict[int | None, Rules] = {}
         for problem in report.problems:
             if problem.log == str(made.log.origin):
-                assert problem.index is not None
                 found.setdefault(problem.index, ())
                 found[problem.index] += (problem.code,)
+        if size < (made.ended_at or 0):
+            assert found.pop(None) == ("log.missing",)
         end = min(size, made.ended_at or size)
         assert found == {index: rules for index, rules in made.broken.items() if index < end}
         is_ended = any(

@@ -216,7 +216,9 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     assert founder.files() == before
     said = founder.say("admit", code, own, "--yes")
     assert "Add agency sport" in said and "new recovery key" in said
-    assert not re.search(r"[0-9a-f]{16}|[{\[]|null", said), "a vote is shown without hashes and JSON"
+    rest, keys = re.subn(r"(Root key of \S+|Recovery key):\s+[0-9a-f]{64}", "", said)
+    assert keys == 3
+    assert not re.search(r"[0-9a-f]{16}|[{\[]|null", rest), "a vote is shown without hashes and JSON"
     before = sport.files()
     assert "add --recovery-code" in sport.say("join", "--yes", code=2)
     assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
