@@ -498,7 +498,7 @@ def test_another_key_under_a_witness_name_does_not_count(key_role: str) -> None:
     report = certify(
         PINNED, lambda log: log.cosigned(AGENCIES, keys={name: f"{name} {key_role}" for name in AGENCIES})
     )
-    assert set(codes(report)) == {"log.level", "log.missing"}, "the keys may be those of a missing era"
+    assert set(codes(report)) == {"log.level"}
     assert len(report.warnings) == 9 and "no card that was read has its key" in report.warnings[0]
 
 
