@@ -152,7 +152,9 @@ class Laws:
                 require(not is_honest, f"4 fair: {problem.code} on an honest log", dossier)
             for agency, verifier in dossier.verifiers.items():
                 ours = agencies.standing(name, agency)
-                for answer in ("end", "certified", "settled_era"):
+                # The order of arrival may choose between the sides of an open fork.
+                is_other_side = ours.end in (side.head for side in verifier.standing.open_branches())
+                for answer in ("certified", "settled_era", *([] if is_other_side else ["end"])):
                     is_same = getattr(ours, answer) == getattr(verifier.standing, answer)
                     detail = f"{name} about {agency}: {getattr(ours, answer)}\n{dossier}"
                     require(is_same, f"6 agreed: node and verifier differ in `{answer}`", detail)

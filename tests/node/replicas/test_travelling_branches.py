@@ -10,6 +10,7 @@ import pytest
 
 from ledger.errors import Conflict, VerificationError
 from ledger.governance.events import Revoke, card_in
+from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.origin import Place
 from node.api.routes import nothing_at
@@ -34,7 +35,7 @@ from tests.support.forking_nodes import (
     plan,
     reread,
 )
-from tests.support.memory_ledger import Log, MemorySource, key
+from tests.support.memory_ledger import Log, MemorySource, key, record
 from tests.support.virtual_network import Net, net_of
 
 pytestmark = pytest.mark.slow
@@ -106,7 +107,8 @@ def test_only_the_owners_node_pushes_and_only_signed_leaves_of_a_proven_fork(net
         store_part(sport.stores, sport.replicas, OWNER, part)
     sport.replicas.forks.note_checkpoint(branch.note)
     [last] = branch.leaves(end - 1, end)
-    for sender, body in ((None, part), ("centre", part), (OWNER, part.replace(last, last[::-1]))):
+    signature = parse_leaf(last).entry.signature
+    for sender, body in ((None, part), ("centre", part), (OWNER, part.replace(signature, signature[::-1]))):
         with pytest.raises(VerificationError):
             store_part(sport.stores, sport.replicas, sender, body)
     assert branches_at(net, "sport") == 1
@@ -144,7 +146,7 @@ def refused_for_junk(net: Net) -> list[Log]:
 
 def junk(net: Net) -> Log:
     log = stolen(net, back=2)
-    log.append(b"junk %d" % branches_at(net, "sport"))
+    log.append(log.leaf(log.private([record(number=branches_at(net, "sport"))], by="nobody")))
     return log
 
 
