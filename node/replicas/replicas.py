@@ -156,8 +156,8 @@ class Replicas:
             return 0
         if replica is begun:  # a new roster version may have arrived since
             replica.use_rosters(self._rosters)
-            for opening in pulled.leaves[:1]:  # the source may have shown another opening before
-                self.index.begin_within_bounds(origin, opening)
+            if pulled.leaves and pulled.start == 0:  # the source may have shown another opening before
+                self.index.begin_within_bounds(origin, pulled.leaves[0])
         if origin.agency == self._config.agency and pulled.leaves:
             lease.store_stop_reason(
                 self._stores.database,
