@@ -205,10 +205,10 @@ def is_void(branch: PublishedBranch, rosters: Sequence[Roster]) -> bool:
     limits = limits_of(rosters, branch.path.agency)
     if limits.end is None:
         return False
-    final = limits.end.head
-    if final.era == branch.path.era and branch.has_state(final.size, final.root):
-        return False
-    return limits.is_void(branch.path.era, read_opening(branch, rosters).roster.version)
+    version = read_opening(branch, rosters).roster.version
+    return limits.is_void_branch(
+        branch.path.era, version, lambda head: branch.has_state(head.size, head.root)
+    )
 
 
 def two_histories(one: PublishedBranch, other: PublishedBranch) -> VerificationError:

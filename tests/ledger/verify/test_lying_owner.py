@@ -161,7 +161,9 @@ def test_an_invalid_era_of_a_replaced_root_key_counts_as_absent(fault: str) -> N
     dishonest(era, nothing(Head(1, 9, bytes(32)) if fault == "kept" else end), card=card)
     assert codes(judge(tree(log, eras=(era,)), log)) != []
     replace_root(log, end, 2)
-    assert codes(judge(tree(log, eras=(era,)), log)) == []
+    report = judge(tree(log, eras=(era,)), log)
+    assert codes(report) == []
+    assert any("district/2: branch main cannot be verified" in text for text in report.warnings)
 
 
 def test_a_later_vote_replaces_the_final_head_of_an_earlier_one() -> None:
