@@ -34,6 +34,18 @@ class OtherCopy(Usage):
         self.url = url
 
 
+class PossibleCopy(Usage):
+    """Something answers at one of an agency's addresses, and may be another copy of the agency's node."""
+
+    def __init__(self, url: str, problem: str) -> None:
+        super().__init__(
+            "something answers at {url}, but cannot be identified ({problem}). It may be another copy of "
+            "this node, and two copies must never both write to the log",
+            url=url,
+            problem=problem,
+        )
+
+
 class Undone(LedgerError):
     """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 

@@ -36,6 +36,7 @@ from pledger.errors import (
     NoWorkspace,
     OtherCopy,
     OtherWorkspace,
+    PossibleCopy,
     Rewritten,
     RowsLeftOut,
     TooFewSignatures,
@@ -252,6 +253,13 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         terminal=Sentence(
             "only if the other copy of the node is run by a thief: the holder of the root key can add "
             "--ignore-other-copy to the repair or restore command"
+        )
+    ),
+    PossibleCopy: Advice(
+        terminal=Sentence(
+            "fix the problem at that address, for example by renewing its certificate, then type the command "
+            "again. If the address is no longer yours, and no other copy runs anywhere, add "
+            "--ignore-other-copy"
         )
     ),
     OtherWorkspace: Advice(

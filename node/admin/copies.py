@@ -7,17 +7,17 @@ it opens an era.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
 from ledger.errors import LedgerError
 from node.directory.config import Config
 from node.directory.running import running_process
-from node.own_log.own_log import is_copy
+from node.own_log.copies import check_no_copy
 from node.service.agency_files import card_in_force
 from pledger.client.http_client import HttpClient
-from pledger.errors import OtherCopy
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_json
 
@@ -26,28 +26,50 @@ ANSWER_S = 15.0
 public address at all."""
 
 
-def check_only_copy(config: Config, *more_urls: str) -> None:
-    """Raise `OtherCopy` if another copy answers at the node's own port, or at an address of the agency."""
-    check_no_copy_at([*_addresses(config), *more_urls], config.agency, running_process(config.data) or "")
+@dataclass(frozen=True, kw_only=True)
+class CopyCheck:
+    """Looks for another copy, as often as a command needs to."""
 
+    is_ignored: bool
+    """Whether the operator wants to continue whatever answers."""
+    confirm: Callable[[Unreachable], None]
+    """Tells a person that an address is silent; raises unless the person knows that no copy runs there."""
+    _confirmed: set[str] = field(default_factory=set)
 
-def check_no_copy_at(urls: Iterable[str], agency: str, own_process: str = "") -> None:
-    """Raise `OtherCopy` if a node of ``agency`` answers at one of the addresses, and has another process id.
+    def check(self, config: Config, *more_urls: str) -> None:
+        """Check the node's own port and all addresses of the agency, as `check_at` does."""
+        process = running_process(config.data) or ""
+        urls = [*_addresses(config), *more_urls]
+        self.check_at(urls, config.agency, process, has_standby=bool(config.log_store))
 
-    Raises the error of a node that answers with anything but its status, because it may be a copy.
-    """
-    for url, status in _statuses(urls):
-        if is_copy(status, agency, own_process):
-            raise OtherCopy(agency, url)
+    def check_at(
+        self, urls: Iterable[str], agency: str, process: str = "", *, has_standby: bool = False
+    ) -> None:
+        """Raise `OtherCopy` or `PossibleCopy` as `check_no_copy` does. Ask once about each silent address."""
+        if self.is_ignored:
+            return
+        silent: dict[str, Unreachable] = {}
+        for url in dict.fromkeys(urls):
+            try:
+                with HttpClient(url, ANSWER_S) as client:
+                    client.run(check_no_copy(url, agency, process, has_standby=has_standby))
+            except Unreachable as error:
+                silent[url] = error
+        for url in sorted(silent.keys() - self._confirmed):
+            self.confirm(silent[url])
+            self._confirmed.add(url)
 
 
 def own_status(config: Config) -> Mapping[str, Any] | None:
     """Return the status of the node that runs on this folder; None if none runs, or it does not answer."""
     if (process := running_process(config.data)) is None:
         return None
-    return next(
-        (found for _, found in _statuses(_addresses(config)) if found.get("process") == process), None
-    )
+    for url in dict.fromkeys(_addresses(config)):
+        with suppress(Unreachable), HttpClient(url, ANSWER_S) as client:
+            status = client.run(fetch_json("/v1/status"))
+            if status.get("process") == process:
+                return status
+    return None
 
 
 def _addresses(config: Config) -> list[str]:
@@ -55,13 +77,3 @@ def _addresses(config: Config) -> list[str]:
     with suppress(LedgerError):  # without database and opening, only the settings name an address
         urls += card_in_force(config).card.urls
     return urls
-
-
-def _statuses(urls: Iterable[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    for url in dict.fromkeys(urls):
-        try:
-            with HttpClient(url, ANSWER_S) as client:
-                status = client.run(fetch_json("/v1/status"))
-        except Unreachable:
-            continue
-        yield url, status

@@ -8,22 +8,27 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable, Sequence
 
 from ledger.errors import LedgerError, VerificationError
+from ledger.sentence import Sentence
 from node.directory.config import Config
 from node.gossip.clock_check import NodeClock
 from node.gossip.peer_client import PEER_PAUSE_MAX_S, PeerClient
 from node.gossip.peers import Peers
 from node.gossip.pull_schedule import jitter, loop_time
+from node.own_log.copies import check_no_copy
 from node.own_log.gate import Cause
-from node.own_log.own_log import OwnLog, is_copy
+from node.own_log.own_log import OwnLog
 from node.replicas.replica import fetch_opening
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
 from pledger.base.failures import contained
+from pledger.errors import OtherCopy, PossibleCopy
 from pledger.protocol.environment import Environment, drive
-from pledger.protocol.procedures import fetch_checkpoint, fetch_json
+from pledger.protocol.messages import Unreachable
+from pledger.protocol.procedures import fetch_checkpoint
 
 RESUME_MAX_S = 10.0
 """Seconds to wait for the first answers of other agencies. A server that accepts connections but never
@@ -59,6 +64,7 @@ class StartupCheck:
         self._client = client
         self._clock = clock
         self._env = env
+        self._silent: set[str] = set()
 
     async def run_once(self) -> None:
         """Ask the other agencies at the start for their copies of this log; then open a new log."""
@@ -100,9 +106,9 @@ class StartupCheck:
         If the database was moved, ask only when no other process answers as this node.
         """
         is_moved = self._own.gate.reason(Cause.PLACE_UNCONFIRMED) is not None
-        duplicate_at = await self.find_duplicate_node() if is_moved else None
-        self._own.gate.set_duplicate(duplicate_at)
-        if duplicate_at is not None:
+        duplicate = await self.find_duplicate_node() if is_moved else None
+        self._own.gate.set_duplicate(duplicate)
+        if duplicate is not None:
             return
 
         async def ask(agency: str) -> None:
@@ -120,13 +126,25 @@ class StartupCheck:
             await self._env.run_in_db_thread(self._own.confirm_place)
 
     async def find_duplicate_node(self, *more_urls: str) -> str | None:
-        """Return the address at which another process answers as this node, or None."""
+        """Return why another copy of this node may be running, or None.
+
+        A silent address is only logged: behind NAT the own address never answers, and a node can ask nobody.
+        """
+        config = self._config
         for url in dict.fromkeys((*self._peers.own_addresses, *more_urls)):
-            with contextlib.suppress(LedgerError, TimeoutError):  # behind NAT the own address is silent
+            check = check_no_copy(url, config.agency, self._process, has_standby=bool(config.log_store))
+            try:
                 async with asyncio.timeout(RESUME_MAX_S):
-                    status = await drive(self._env.exchange, url, fetch_json("/v1/status"))
-                if is_copy(status, self._config.agency, self._process):
-                    return url
+                    await drive(self._env.exchange, url, check)
+            except OtherCopy:
+                return Sentence("another copy of this node answers at {url}: stop one of the two", url)
+            except PossibleCopy as error:
+                reason: str = error.args[0]
+                return reason
+            except (Unreachable, TimeoutError):
+                if url not in self._silent:
+                    jsonlog.event("own_address.silent", level=logging.WARNING, url=url)
+                    self._silent.add(url)
         return None
 
     async def _ask_peer(self, agency: str) -> None:

@@ -290,10 +290,10 @@ class Replicas:
             return
         if origin.era <= self._own.origin.era:
             cause = Cause.FORKED if self.forks.is_forked(self._own.origin) else Cause.RESTORED
-            self._own.gate.stop(cause, self.forks.reason_to_stop(self._own.origin))
+            self._own.stop(cause, self.forks.reason_to_stop(self._own.origin))
         elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_void(origin):
             reason = f"a later era of this log exists ({origin}): this database was restored or rebuilt"
-            self._own.gate.stop(Cause.RESTORED, reason)
+            self._own.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.

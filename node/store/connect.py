@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from ledger.errors import StoreError
 from node.store.database import Database, Schema
 from node.store.sqlite import SqliteDatabase
-from pledger.base.files import is_file
+from pledger.base.files import disk_errors, is_file
 
 if TYPE_CHECKING:
     from node.store.postgres import PostgresDatabase
@@ -44,7 +44,8 @@ def is_begun(place: Path | str) -> bool:
     Raise `StoreError` if the server does not answer.
     """
     if isinstance(place, Path):
-        return is_file(place)
+        with disk_errors(place):
+            return is_file(place) and place.stat().st_size > 0
     return load_postgres(place).is_begun(place)
 
 

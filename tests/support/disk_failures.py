@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from node.api import routes
-from tests.support.agencies import Agency
+from tests.support.agencies import Agency, put_empty_databases
 from tests.support.memory_ledger import HOUR
 
 DISK_BYTES = 4 * 1024 * 1024
@@ -93,6 +93,7 @@ def put_another_log_in_place(agency: Agency) -> None:
     delete_log(agency)
     agency.log_path.with_suffix(".signed").rename(agency.directory / "kept")
     agency.log_path.with_name("keys.db").unlink()
+    put_empty_databases(agency.config())
     node = agency.node()
     for step in (agency.grant(), agency.enrol("vera"), agency.enrol("gleb")):
         assert status_of(agency, node, step) == 200

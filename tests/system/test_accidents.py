@@ -209,13 +209,12 @@ def test_a_dead_disk(drill: Drill) -> None:
 
 
 def test_lost_databases_under_a_node_that_is_started_again(drill: Drill) -> None:
-    """The log comes back from the others while the node runs, and the node must still ask for the records."""
     server = drill.server
     server.systemctl("stop", "pledger@district")
     shutil.rmtree(server.agency.config().data)
-    server.systemctl("start", "pledger@district")
-    drill.follow_doctor(server, "restored")
-    assert server.agency.status()["condition"]["missing_bodies"]
+    assert drill.nodes.start(server.agency, wait=False).process.wait() != 0
+    assert "as it was on" in drill.follow_doctor(server, "restored")
+    drill.check_mended(era=2)
 
 
 def test_a_lost_answer_before_a_restore(drill: Drill) -> None:

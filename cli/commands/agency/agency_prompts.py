@@ -16,6 +16,7 @@ from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from cli.wording.answer import Table
 from ledger.entry import Entry
 from ledger.governance.events import Card
+from node.admin.copies import CopyCheck
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase
@@ -24,8 +25,9 @@ from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
-from pledger.i18n import say
+from pledger.i18n import say, translated
 from pledger.protocol.entries import format_entry_file
+from pledger.protocol.messages import Unreachable
 
 NODE_KEYS = "the node's keys"
 """How commands name the keys of node and registrar when they ask for the passphrase."""
@@ -116,3 +118,18 @@ def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
 def registrar_options(drafted: Card) -> str:
     """Return ``--registrar KEY`` options for a card's registrars. ``sign`` then refuses a changed draft."""
     return " ".join(f"--registrar {key.hex()}" for key in drafted.registrar_keys)
+
+
+def copy_check(*, is_ignored: bool, yes: bool) -> CopyCheck:
+    """Return the check for another copy of the node. It reports a silent address even with ``yes``."""
+
+    def confirm(silence: Unreachable) -> None:
+        output.remark(
+            say(
+                "Cannot tell whether another copy of this node is running: {problem}",
+                translated(silence.args[0]),
+            )
+        )
+        check_wanted(say("Have you made sure that no other copy is running there?"), yes=yes)
+
+    return CopyCheck(is_ignored=is_ignored, confirm=confirm)
