@@ -32,6 +32,7 @@ WORKDIR /var/lib/pledger
 EXPOSE 8700
 # Checks the `listen` address of node.toml, which need not be 127.0.0.1. The agency's directory is PLEDGER_DIR, the
 # volume itself, or the folder that `init` has made in the volume.
+# Not /readyz: a restart cures no stop, and nodes that wait for each other must stay reachable.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 \
   CMD ["python", "-c", "import http.client, os, tomllib; \
 config = next(filter(os.path.exists, [os.getenv('PLEDGER_DIR', '.') + '/node.toml', '.pledger-agency/node.toml'])); \

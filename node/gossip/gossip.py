@@ -221,7 +221,6 @@ class Gossip:
                 return
             await self._env.run_in_db_thread(self._replicas.check_peer_checkpoint, agency, fetched[0])
             if self._own.gate.stopped is not None:
-                jsonlog.event("sequencing.ends", level=logging.WARNING, reason=self._own.gate.stopped)
                 self._shown.forget_all()  # now this log can be pulled from the agencies that have it
 
     async def _follow_rosters(self, agency: str, head_list: HeadList) -> None:

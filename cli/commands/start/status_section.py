@@ -43,9 +43,11 @@ class _Fork:
 class _Log:
     origin: str
     size: int
-    certified_size: int
-    pull_error: str | None
-    fork: _Fork | None
+    certified_size: int = 0
+    earlier_entries: int = 0
+    is_current: bool = False
+    pull_error: str | None = None
+    fork: _Fork | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,11 +57,12 @@ class _Lagging:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeStatus:
-    """The members of ``/v1/status`` that are shown. A node on standby sends no logs."""
+    """The members of ``/v1/status`` that are shown. A standby and release 0.2.0 send only some of them."""
 
     ledger_id: str
     agency: str
     waiting: str | None
+    lacks_records: bool = False
     lagging: _Lagging | None = None
     logs: tuple[_Log, ...] = ()
     sentences: Any = None
@@ -80,22 +83,25 @@ def node_section(url: str, status: NodeStatus) -> Section:
     else:
         reason = translated(restore_sentence(status.waiting, status.sentences))
         line = say("The node at {url} is not accepting entries: {reason}", url=url, reason=reason)
+    lines = [line]
+    if status.lacks_records:
+        lines.append(say("The node cannot show some records. Its operator should run pledger node doctor."))
     return Section(
         value={"url": url, "is_recording": status.waiting is None, "node_problem": status.waiting},
-        lines=[line],
-        needs_attention=status.waiting is not None,
+        lines=lines,
+        needs_attention=status.waiting is not None or status.lacks_records,
     )
 
 
 def agencies_of(status: NodeStatus) -> list[dict[str, Any]]:
-    """Return the newest era of each agency's log as a JSON value, the logs with a problem first."""
-    by_era = sorted(status.logs, key=lambda log: parse_origin(log.origin).era)
+    """Return each agency's log as a JSON value, the logs with a problem first."""
+    by_era = sorted(status.logs, key=lambda log: (log.is_current, parse_origin(log.origin).era))
     newest = {parse_origin(log.origin).agency: log for log in by_era}
     agencies = [
         {
             "agency": agency,
-            "entries": log.size,
-            "certified": log.certified_size,
+            "entries": log.earlier_entries + log.size,
+            "certified": log.earlier_entries + log.certified_size,
             "problem": _problem_of(agency, log, status),
         }
         for agency, log in newest.items()

@@ -130,5 +130,7 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
             commands.append(["node", "doctor", "--dir", str(agency.directory), "--json"])
         answers = run_trusting(tmp_path, commands)
     for texts, (_, output, _) in zip(expected.values(), answers, strict=True):
-        for text, finding in zip(texts, json.loads(output)["findings"], strict=True):
+        unsigned, *findings = json.loads(output)["findings"]
+        assert unsigned["state"] == "address", "the card has the address without TLS"
+        for text, finding in zip(texts, findings, strict=True):
             assert finding["state"] == "certificate" and text in finding["text"]

@@ -10,8 +10,8 @@ import pytest
 
 from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance import events
-from node.service.failing_agencies import quorum_state
-from node.service.status_page import StatusPage
+from node.service.status import status_of
+from node.service.status_page import StatusPage, page_health
 from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
@@ -72,7 +72,7 @@ def test_the_page_shows_each_log_with_its_months_and_cosigners_in_both_languages
         assert re.search(rf"districtthis node ?\|{size + 1} ?\| ?\|all", look(peer)[0])
         for days, months in ((0, [size + 1]), (366, [])):
             hour = peer.node.own.sequencer.state.hour + 24 * days
-            page = StatusPage(peer.node).draw(hour, quorum_state(peer.node, hour), "en").decode()
+            page = StatusPage(peer.node).draw(hour, page_health(status_of(peer.node, hour)), "en").decode()
             counts = re.search('(?s)this node</span>.*?role="img" aria-label="([^"]*)', page)
             assert counts and list(map(int, counts[1].split(", "))) == [0] * (12 - len(months)) + months
 
