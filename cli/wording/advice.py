@@ -138,6 +138,12 @@ _BY_CODE: Mapping[str, Advice] = {
         page_text=Sentence("Your key has been revoked."),
         page_todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
     ),
+    "scope.opening": Advice(
+        terminal=Sentence("when the registrar has granted your key again, type pledger outbox send --again"),
+        page_text=Sentence("The node has lost your rights."),
+        page_todo=Sentence("Ask the registrar to give you rights. The list will then be sent automatically."),
+        is_worth_again=True,
+    ),
     "record.scope": Advice(
         terminal=Sentence(
             "type pledger outbox discard ENTRY, and ask a colleague who has the necessary rights to import "

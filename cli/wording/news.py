@@ -68,7 +68,7 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     ),
     "log.new_era": Sentence(
         "the agency's log continues in a new era, {origin}, authorised by its root key. This workspace has "
-        "switched to the new era. You need not do anything"
+        "switched to the new era"
     ),
     "node.behind": Sentence(
         "the node is serving {shown}, but the log had already moved on to {known}. The node may be an old "
@@ -93,9 +93,8 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "kept on this computer: try pledger outbox send again later"
     ),
     "receipt.bodies_sent": Sentence(
-        "the node had lost the content of {count} entry, and it was sent again; you need not do anything",
-        plural="the node had lost the content of {count} entries, and it was sent again; you need not do "
-        "anything",
+        "the node had lost the content of {count} entry, and it was sent again",
+        plural="the node had lost the content of {count} entries, and it was sent again",
     ),
     "receipt.contradicts": Sentence(
         "the node's new receipt for entry {entry} conflicts with its earlier receipt, so the log may have "
@@ -118,10 +117,9 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "this computer: try pledger outbox send again later"
     ),
     "receipt.moved": Sentence(
-        "the agency's log continues in a new era: {count} entry was moved there and has a new receipt; you "
-        "need not do anything",
+        "the agency's log continues in a new era: {count} entry was moved there and has a new receipt",
         plural="the agency's log continues in a new era: {count} entries were moved there and have new "
-        "receipts; you need not do anything",
+        "receipts",
     ),
     "receipt.refused": Sentence(
         "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"

@@ -178,6 +178,8 @@ class Admission:
         if isinstance(submission, JudgedSubmission):
             stored = self._stored(private, entry_id, record_schema, place)
             return replace(stored, summaries=submission.summaries)
+        if violations := lost_rights(self._bodies, author):
+            return violations
         records, changed = self._judge_each(private.records, author, record_schema, judged.leaf.day)
         if violations := [breach for _, breaches in records for breach in breaches]:
             return violations
@@ -555,6 +557,18 @@ def lost_scopes(leaf: Leaf, bodies: BodyStore) -> set[bytes]:
     records = map(parse_governance, leaf.entry.bodies)
     granted = {record.scope for record in records if isinstance(record, Grant)}
     return {scope for scope in granted if bodies.scope(scope) is None}
+
+
+def lost_rights(bodies: BodyStore, author: Author) -> list[Violation]:
+    """Return a violation if this node has lost the clear text of all the grants of a member of staff."""
+    if not author.grants or any(bodies.scope(grant.scope) for grant in author.grants):
+        return []
+    text = Sentence(
+        "the node has lost your rights. Tell the registrar your school and role, and ask to have key {key} "
+        "granted again",
+        author.key.hex(),
+    )
+    return [violation("scope.opening", text)]
 
 
 def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:

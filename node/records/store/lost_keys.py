@@ -8,7 +8,7 @@ restored, or a ``keys.db-wal`` was lost.
 The authors still have the bodies of such entries, and send them again (`pledger.workspace.sync.receipts`).
 The node then encrypts the bodies with new keys. An erased body needs no key: it does not count as missing,
 and does not come back. Nobody else has the content of the hourly entries (who has read what). These entries
-are only counted, and can be decrypted again only with a newer ``keys.db``.
+are listed as lost, and can be decrypted again only with a newer ``keys.db``.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 
 from ledger.entry import RECORDS_MAX
-from ledger.log.leaf import parse_leaf
+from ledger.governance.authorization import Authority, valid_grants
+from ledger.log.leaf import Leaf, parse_leaf
 from ledger.log.state import ChainState
 from ledger.origin import Place
 from node.records.store.datakeys import SLOT_BITS
@@ -92,17 +93,36 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
     """Yield the ids of a log's entries whose private contents this node lacks. ``state`` is the end of the
     log.
 
-    Such entries were recovered from other agencies' copies. Entries of the node itself and of former
-    registrars are left out, because nobody can resend their contents.
+    Such entries were recovered from other agencies' copies. Entries of the node itself are left out, because
+    nobody can resend their contents.
     """
-    *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
-    gone = _system_keys(state).union(*earlier) - current
+    system = _system_keys(state)
+    leaves = _absent_leaves(store, logs, state)
+    return (leaf.header.entry_id for leaf in leaves if leaf.header.author not in system)
+
+
+def is_staff(authority: Authority, key: bytes) -> bool:
+    """Return whether a key was granted and never shut out, so that the node waits for what it has signed."""
+    return key not in authority.revoked and bool(valid_grants(authority, key))
+
+
+def given_up(
+    database: Database, keys: Database, store: LogStore, logs: StoredLogs, state: ChainState
+) -> list[Leaf]:
+    """Return the private entries whose contents are lost, and whose author is the node or a revoked key."""
+    used = database.column(f"SELECT DISTINCT data_key >> {SLOT_BITS} FROM record WHERE data_key IS NOT NULL")
+    rows = set(used).difference(keys.column("SELECT row_number FROM data_keys"))
+    places = _affected_places(database, rows, logs, state) if rows else ()
+    leaves = [*_absent_leaves(store, logs, state), *(logs.leaf(state.origin, place) for place in places)]
+    private = (leaf for leaf in leaves if leaf is not None and not leaf.header.is_public)
+    return [leaf for leaf in private if not is_staff(state.authority, leaf.header.author)]
+
+
+def _absent_leaves(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[Leaf]:
     for prefix in logs.history(state.origin):
         name = str(prefix.origin)
         for index in store.without_contents(name, prefix.size, prefix.branch):
-            header = parse_leaf(store.leaf(name, index, prefix.branch)).header
-            if header.author not in gone:
-                yield header.entry_id
+            yield parse_leaf(store.leaf(name, index, prefix.branch))
 
 
 def _system_keys(state: ChainState) -> set[bytes]:

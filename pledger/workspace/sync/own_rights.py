@@ -22,7 +22,7 @@ from pledger.workspace.sync.session import Screen, Session, session_of
 WARNING_DAYS = 30
 """Days before the end of a right from which staff and registrar are warned."""
 
-_WITHOUT_RIGHTS = ("author.unknown", "author.early", "author.late")
+_WITHOUT_RIGHTS = ("author.unknown", "author.early", "author.late", "scope.opening")
 """Rules that refuse an entry only until the registrar has granted the key."""
 
 OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])

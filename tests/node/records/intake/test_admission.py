@@ -335,7 +335,7 @@ def test_posting_a_grant_again_restores_its_scope(local: LocalAgency) -> None:
     connection.close()
     local.node = agency.node()
     [refused] = local.post(agency.seal(agency.enrol("boris")))
-    assert parse_problem(refused).code == "record.scope"
+    assert parse_problem(refused).code == "scope.opening"
     grant = agency.grant("clerk")
     assert local.node.contents.is_missing_bodies(grant.entry.header.entry_id), "so that its registrar is told"
     local.take(grant)
