@@ -33,6 +33,10 @@ class NewUser:
     def directory(self) -> Path:
         return self.home / ".pledger-agency"
 
+    @property
+    def agency(self) -> Agency:
+        return Agency(None, "", self.directory, self.port)  # type: ignore[arg-type]
+
     def run(self, *words: object, code: int | None = 0, answers: list[str] | None = None) -> Result:
         """Run a command, and check its exit code. With ``answers`` the person sits at a terminal."""
         self.home.mkdir(exist_ok=True)
@@ -61,10 +65,9 @@ class NewUser:
 
     def serve(self, nodes: Nodes) -> ServedNode:
         """Run the person's node in a thread, with short intervals."""
-        agency = Agency(None, "", self.directory, self.port)  # type: ignore[arg-type]
         if "_s = 1.0" in (self.directory / "node.toml").read_text():
-            agency.change_config("_s = 1.0", "_s = 0.05")
-        return nodes.serve(agency)
+            self.agency.change_config("_s = 1.0", "_s = 0.05")
+        return nodes.serve(self.agency)
 
     def files(self) -> dict[Path, bytes]:
         """Return the content of the person's files, without the databases of a running node."""

@@ -8,13 +8,18 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from cli.commands.agency.doctor_text import DOCTOR_DO
-from node.service.health import STATES
+from cli.commands.agency.doctor_text import DOCTOR_DO, finding_value
+from node.admin.doctor import Examination
+from node.service.health import STATES, status_findings
+from node.service.status import status_of
+from pledger.protocol.environment import HOUR_MS
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.operator_commands import ask, say
 from tests.support.staff_workspace import attended
+from tests.support.virtual_network import Net
 
 Finding = dict[str, Any]
 STOP = "stop the node if it runs"
@@ -59,19 +64,31 @@ def stop(nodes: Nodes, agency: Agency) -> None:
             node.stop()
 
 
+def _report(agency: Agency, net: Net | None) -> Finding:
+    """Return the doctor's JSON. On a virtual network it has all findings of the node's status."""
+    if net is None:
+        return ask("node", "doctor", "--dir", agency.directory, code=None)
+    peer = net.peers[agency.name]
+    status = status_of(peer.node, peer.now_ms() // HOUR_MS)
+    examined = Examination(url=agency.url, status=status, all_findings=status_findings(status))
+    values = [finding_value(finding, agency.directory, examined) for finding in examined.all_findings]
+    return {"findings": values, "later": []}
+
+
 @contextmanager
 def ending(
     remedy: str,
     agency: Agency,
+    net: Net | None = None,
+    *,
     doctor: Callable[[], Finding] | None = None,
-    wait: Callable[[Callable[[], object]], object] = wait_for,
 ) -> Iterator[Remedy]:
     """Wait until the doctor prints a remedy of `DOCTOR_DO`. After the block, wait until its finding is gone.
 
     A finding that has only moved behind another is not gone.
     """
     wording = re.sub(r"\\\{\w+\\\}", ".*", re.escape(DOCTOR_DO[remedy]))
-    examine = doctor or (lambda: ask("node", "doctor", "--dir", agency.directory, code=None))
+    examine = doctor or partial(_report, agency, net)
     found: list[Finding] = []
 
     def is_printed() -> bool:
@@ -83,6 +100,16 @@ def ending(
     def is_gone() -> bool:
         report = examine()
         return found[0]["state"] not in [*report["later"], *(other["state"] for other in report["findings"])]
+
+    def wait(is_done: Callable[[], bool]) -> None:
+        try:
+            if net is None:
+                wait_for(is_done, is_done.__name__)
+            else:
+                net.wait_for(is_done, 600)
+        except AssertionError as error:
+            error.add_note(f"{remedy}: {examine()['findings']}")
+            raise
 
     wait(is_printed)
     yield Remedy(agency, found[0]["text"], found[0]["do"])

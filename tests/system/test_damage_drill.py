@@ -131,9 +131,6 @@ class Drill:
 
     def follow(self, finding: dict[str, Any]) -> None:
         """Type the command that the doctor names."""
-        if finding["state"] == "root_key":
-            Path(finding["detail"].partition(": ")[0]).unlink()
-            return
         typed = TYPED.search(finding["do"])
         assert typed is not None, finding
         program, *words = shlex.split(typed[1])

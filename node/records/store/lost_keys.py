@@ -106,16 +106,15 @@ def is_staff(authority: Authority, key: bytes) -> bool:
     return key not in authority.revoked and bool(valid_grants(authority, key))
 
 
-def given_up(
+def unreadable(
     database: Database, keys: Database, store: LogStore, logs: StoredLogs, state: ChainState
 ) -> list[Leaf]:
-    """Return the private entries whose contents are lost, and whose author is the node or a revoked key."""
+    """Return the private entries whose contents are missing, including the node's own."""
     used = database.column(f"SELECT DISTINCT data_key >> {SLOT_BITS} FROM record WHERE data_key IS NOT NULL")
     rows = set(used).difference(keys.column("SELECT row_number FROM data_keys"))
     places = _affected_places(database, rows, logs, state) if rows else ()
     leaves = [*_absent_leaves(store, logs, state), *(logs.leaf(state.origin, place) for place in places)]
-    private = (leaf for leaf in leaves if leaf is not None and not leaf.header.is_public)
-    return [leaf for leaf in private if not is_staff(state.authority, leaf.header.author)]
+    return [leaf for leaf in leaves if leaf is not None and not leaf.header.is_public]
 
 
 def _absent_leaves(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[Leaf]:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 import pytest
 import trustme
@@ -18,6 +19,7 @@ from cli.terminal.output import DONE, UNREACHABLE
 from tests.support.agencies import REPOSITORY
 from tests.support.operator_commands import founded
 from tests.support.ports import free_ports
+from tests.support.remedies import ending
 from tests.support.web_pages import WebPages
 
 DAY = datetime.timedelta(days=1)
@@ -134,3 +136,22 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
         assert unsigned["state"] == "address", "the card has the address without TLS"
         for text, finding in zip(texts, findings, strict=True):
             assert finding["state"] == "certificate" and text in finding["text"]
+
+
+@pytest.mark.slow
+def test_a_renewed_certificate_ends_the_finding(tmp_path: Path, authority: trustme.CA) -> None:
+    agency = founded(tmp_path)["district"]
+    [port] = free_ports(1)
+    agency.change_config(f'url = "{agency.url}"', f'url = "https://localhost:{port}"')
+    tls = served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW - DAY)
+
+    def doctor() -> dict[str, Any]:
+        [(_, said, _)] = run_trusting(
+            tmp_path, [["node", "doctor", "--dir", str(agency.directory), "--json"]]
+        )
+        return dict(json.loads(said))
+
+    server = WebPages(port, body=b'{"agency": "district"}', media_type="application/json", tls=tls)
+    with server, ending("certificate", agency, doctor=doctor) as remedy:
+        remedy.quote("renew the certificate and reload the web server")
+        authority.issue_cert("localhost").configure_cert(tls)

@@ -18,6 +18,7 @@ from pledger.protocol.messages import ProblemDocument
 from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, answer_to, ask, founded, public, say, write_secret
+from tests.support.remedies import ending
 from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
@@ -98,8 +99,8 @@ def test_a_voter_cosigns_nothing_beyond_the_end_from_its_review_until_it_resumes
         record(sport, "while the voter reads")
         wait_for(lambda: "voted to end this log" in str(sport.status()["lagging"]), "the refusal")
     assert sport.status()["logs"][0]["certified_size"] == end
-    assert "pledger roster resume" in say("node", "doctor", "--dir", centre.directory, code=None)
-    roster(centre, "resume")
+    with ending("vote", centre) as remedy:
+        remedy.type("pledger roster resume")
     at_rest(nodes)
 
 

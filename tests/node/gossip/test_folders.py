@@ -29,6 +29,7 @@ from pledger.protocol.messages import Request
 from tests.support.agencies import DEADLINE_S, NODE_SECRETS
 from tests.support.forking_nodes import ServedTree
 from tests.support.memory_ledger import HOUR, World, seed
+from tests.support.remedies import ending
 from tests.support.rewrites import folder_with
 from tests.support.virtual_network import Net, Peer, net_of
 
@@ -129,11 +130,18 @@ def test_a_signed_leaf_of_a_later_format_asks_for_an_upgrade(apart: Net) -> None
         log.files() | {"log/district/1/tile/entries/000.p/2": encode_bundle([log.leaves[0], later])}
     )
     assert "upgrade" not in forged and "test/district/1" in centre.node.replicas.pull_errors
+    readable = log.files()
     log.append(later)
     signed = found_with(log.files())
     assert signed["upgrade"] == "district" and "not being updated" not in signed.get("others", "")
     with pytest.raises(LaterLeaf, match="this node needs an upgrade"):
         centre.node.witnessing.witness.cosign_held(log.checkpoint(), HOUR * 3600)
+    with ending("upgrade", centre.agency, apart) as remedy:
+        remedy.quote("upgrade pledger, then: stop the node")
+        apart.stop("centre")
+        folder_with(readable, folder_of(apart, "district"))  # there is no later program to install
+        apart.start("centre", 1)
+        apart.wait(3)
 
 
 @pytest.mark.slow

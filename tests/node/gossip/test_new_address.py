@@ -18,6 +18,7 @@ from pledger.protocol.messages import ProblemDocument, Request, Response, format
 from pledger.protocol.procedures import CARD_PATH
 from pledger.protocol.submission import Submission
 from tests.support.memory_ledger import HOUR, key
+from tests.support.remedies import ending
 from tests.support.virtual_network import Net, net_of
 
 NEW = "http://new.example"
@@ -95,8 +96,10 @@ def test_the_doctor_names_a_peer_of_an_older_release_and_the_line_that_helps(net
     net.wait_for(lambda: findings(net), 30)
     [finding] = findings(net)
     assert finding.detail == "sport"
-    net.stop("sport")
-    path = net.agencies["sport"].directory / "node.toml"
-    path.write_text(f"{path.read_text().partition('[peers]')[0]}[peers]\n{finding.command}\n")
-    net.start("sport", 1)
-    net.wait_for(lambda: has_all(net) and not findings(net), 120)
+    with ending("new_address", net.agencies["district"], net) as remedy:
+        net.stop("sport")
+        path = net.agencies["sport"].directory / "node.toml"
+        line = remedy.quote("district = .*")
+        path.write_text(f"{path.read_text().partition('[peers]')[0]}[peers]\n{line}\n")
+        net.start("sport", 1)
+        net.wait_for(lambda: has_all(net) and not findings(net), 120)

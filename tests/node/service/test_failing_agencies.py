@@ -13,6 +13,7 @@ from node.service.health import status_findings
 from node.service.status import status_of
 from pledger.protocol.messages import Request, Response, WrongCertificate
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring, is_forked_everywhere, start_certified
+from tests.support.remedies import ending
 from tests.support.virtual_network import Net, net_of
 
 pytestmark = pytest.mark.slow
@@ -65,6 +66,8 @@ def test_a_bad_certificate_is_named_at_once(net: Net) -> None:
     net.lies["north"] = expired
     net.wait_for(lambda: net.peers["sport"].node.peers.outages, 90)
     assert failing(net) == ({"north": "certificate"}, 0)
+    with ending("agencies", net.agencies["sport"], net):
+        del net.lies["north"]
 
 
 def test_a_fork_is_named_and_no_stranger_hands_over_evidence(tmp_path: Path) -> None:

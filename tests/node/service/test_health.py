@@ -28,6 +28,7 @@ from tests.support.agencies import Agency, Nodes
 from tests.support.forking_nodes import OWNER, SECOND, certified, fork_by_restoring, mend
 from tests.support.memory_ledger import HOUR
 from tests.support.operator_commands import ask, founded, say, second_roster, sign_address
+from tests.support.remedies import ending
 from tests.support.staff_requests import Person, take
 from tests.support.virtual_network import net_of
 
@@ -181,7 +182,8 @@ def test_a_node_on_replaced_files_gives_no_receipt_and_is_not_taken_for_a_copy(s
     [finding] = ask("node", "doctor", "--dir", server.agency.directory, code=3)["findings"]
     assert finding["state"] == "replaced" and "pledger node run" in finding["do"]
     assert not server.is_recording()
-    server.restart()
+    with ending("replaced", server.agency):
+        server.restart()
     assert server.is_recording() and server.get("/readyz").status == 200
 
 

@@ -15,6 +15,7 @@ from node.directory.stored_passphrase import stored_passphrase_path
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
 from tests.support.permissions import NOBODY, give_away
+from tests.support.remedies import ending
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="takes root")
 
@@ -72,8 +73,9 @@ def test_the_secrets_stay_roots_and_all_that_is_written_is_the_owners(
     assert files_of_root(server) == ["district.passphrase"]
     assert os.getresuid() == (0, 0, 0) and "HOME" in os.environ
     os.chown(agency.directory / "era.entry", 0, 0)
-    findings = ask("node", "doctor", *here, code=output.INCOMPLETE)["findings"]
-    assert any(found["state"] == "owner" and "era.entry" in found["text"] for found in findings)
+    with ending("owner", agency) as remedy:
+        assert "era.entry" in remedy.text
+        remedy.type("chown")
 
 
 def test_a_registrars_outbox_is_the_owners(server: Path, agency: Agency) -> None:

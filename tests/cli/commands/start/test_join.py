@@ -24,6 +24,7 @@ from pledger.workspace.store.folder import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
 from tests.support.clerks import MARK_FIELDS, NOTICE, ROSTER
 from tests.support.new_users import LAST_DAY, NewUser
+from tests.support.remedies import ending
 from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
@@ -374,7 +375,8 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
     assert "is already in force" in founder.say("roster", "sign", *rival, code=4)
-    sport.say("join", "--yes", "--recovery-code", notary)
+    with ending("join", sport.agency) as remedy:
+        sport.say(*remedy.quote("join --dir .*").split(), "--yes", "--recovery-code", notary)
     true = invitation_of(founder)
     founder.say("join")
     workspace = open_workspace(founder.home / ".pledger")
@@ -389,5 +391,11 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     wait_for(lambda: node.status()["condition"]["rival_rosters"], "the evidence")
     assert (sport.directory / "rivals" / "2.json").read_bytes() == (copy / "roster" / "2.json").read_bytes()
     node.stop()
-    sport.serve(nodes)
-    assert "signed both rosters: portfolio/district/root" in sport.say("node", "doctor", code=3)
+    node = sport.serve(nodes)
+    with ending("rival_roster", node.agency) as remedy:
+        assert "signed both rosters: portfolio/district/root" in remedy.text
+        remedy.type("pledger invite")
+        remedy.quote("When the dispute is settled, move the folder rivals elsewhere, and restart the node")
+        nodes.end()  # the founder no longer serves its copy
+        (sport.directory / "rivals").rename(tmp_path / "evidence")
+        sport.serve(nodes)

@@ -96,6 +96,7 @@ def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: 
         hidden, _ = late_branch(net, [again])
         contents = net.peers[OWNER].node.contents
         net.wait_for(lambda: contents.is_missing_bodies(hidden.entry.header.entry_id), 30)
+        assert contents.awaited().entries == 1
         take(net, [hidden])  # its author posts again what the disk has lost
         assert again.private is not None and hidden.private is not None
         live = set(portfolio(net, "hidden").live)
@@ -104,6 +105,20 @@ def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: 
             for submission in (again, hidden)
         ]
         assert marks[0].hash in live and marks[1].hash not in live
+
+
+@pytest.mark.slow
+def test_moved_records_count_again_when_their_lost_grant_is_repeated(net: Net) -> None:
+    agency = net.agencies[OWNER]
+    moved = agency.enrol(ANNA, by="newcomer")
+    fork_with(net, [], pupils(net, [1]), [agency.grant("newcomer"), moved])
+    database = net.peers[OWNER].node.stores.database
+    with database.transaction():
+        database.write("DELETE FROM scope")
+    mend(net)
+    assert not portfolio(net).live
+    take(net, [agency.grant("newcomer", about=None)])
+    assert len(portfolio(net).live) == 3
 
 
 @pytest.mark.slow
