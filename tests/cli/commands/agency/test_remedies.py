@@ -15,14 +15,32 @@ from pathlib import Path
 import pytest
 
 from cli.commands.agency.doctor_text import DOCTOR, DOCTOR_DO
+from ledger.origin import Head
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.service.health import STATES
 from tests.support.agencies import REPOSITORY, Agency, Nodes
 from tests.support.clerks import RESULTS, Clerk, clerk_of, enrolled_at, stopped_node
 from tests.support.disk_failures import fill, move_to_another_path
-from tests.support.forking_nodes import hide_branch, pending_opening, plan, start_certified
+from tests.support.forking_nodes import (
+    hide_branch,
+    pending_opening,
+    plan,
+    start_certified,
+    stop_and_back_up,
+    stop_and_restore,
+    take,
+)
 from tests.support.memory_ledger import DAY, HOUR, key, seed
-from tests.support.operator_commands import accept, answer_to, ask, back_up, founded, grant_by_command, say
+from tests.support.operator_commands import (
+    accept,
+    answer_to,
+    ask,
+    back_up,
+    founded,
+    grant_by_command,
+    say,
+    second_roster,
+)
 from tests.support.remedies import ending, stop
 from tests.support.rest import at_rest
 from tests.support.virtual_network import net_of
@@ -283,6 +301,29 @@ def test_an_outside_witness_that_is_gone(agency: Agency, nodes: Nodes) -> None:
         remedy.quote("remove .* the witnesses setting from node.toml")
         agency.change_config(setting, "")
         remedy.type("pledger node run", nodes)
+
+
+@pytest.mark.slow
+def test_an_archive_that_was_rolled_back(tmp_path: Path) -> None:
+    with net_of(tmp_path, "centre", "district", "sport", "youth") as net:
+        district = net.agencies["district"]
+        district.change_config("ledger =", "archive = true\nledger =")
+        start_certified(net)
+        stop_and_back_up(net)
+        node = net.start("district", 1).node
+        take(net, [district.grant()])
+        net.wait(10)
+        end = Head(1, node.own.sequencer.state.size, node.own.sequencer.state.tree.root())
+        for agency in net.agencies.values():
+            second_roster(agency, "district", end)
+        stop_and_restore(net)
+        peer = net.start("district", 2)
+        with ending("closed_log", district, net) as remedy:
+            remedy.quote("let the node fetch the rest .* Then: stop the node")
+            net.wait_for(lambda: peer.held("district") == end.size, 120)
+            net.stop("district")
+            node = net.start("district", 3).node
+        assert node.records.refusal(HOUR) is None
 
 
 # Time.
