@@ -13,6 +13,7 @@ from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.governance.events import Card
+from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
@@ -143,10 +144,13 @@ class Rotation:
         return not self.changes
 
 
-def plan_rotation(directory: Path, in_force: Card, uses: Collection[str], number: int) -> Rotation:
+def plan_rotation(
+    directory: Path, in_force: Card, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
+) -> Rotation:
     """Make new keys for ``uses``, for the card with this ``number``. Changes no file.
 
-    If the same card was drafted before, the keys from the first draft are used.
+    If the same card was drafted before, the keys from the first draft are used, unless they are ``stolen`` or
+    banned.
     """
     made: dict[str, bytes] = {}
     changes: list[KeyFileChange] = []
@@ -154,8 +158,9 @@ def plan_rotation(directory: Path, in_force: Card, uses: Collection[str], number
     uses_by_file = {NODE_KEY_FILE: set(uses) - {REGISTRAR}, REGISTRAR_KEY_FILE: set(uses) & {REGISTRAR}}
     for file, wanted in uses_by_file.items():
         path = directory / file
-        names = {use: f"{use}{suffix}" for use in sorted(wanted)}
-        stored = read_public_keys(path).keys if names else {}
+        stored = stored_keys(path) if wanted else {}
+        unsafe = {name for name, key in stored.items() if key in stolen or is_banned(directory, key)}
+        names = {use: _secret_name(use, suffix, unsafe) for use in sorted(wanted)}
         added = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
         if added:
             retired = _retired_secrets(stored, in_force, suffix)
@@ -165,11 +170,28 @@ def plan_rotation(directory: Path, in_force: Card, uses: Collection[str], number
     return Rotation(public=made, changes=changes)
 
 
+def _secret_name(use: str, suffix: str, taken: Collection[str]) -> str:
+    """Return a name such as ``log.3``, or ``log.3.3`` if that is taken."""
+    name = use + suffix
+    while name in taken:
+        name += suffix
+    return name
+
+
+def stored_keys(path: Path) -> Mapping[str, bytes]:
+    """Return the public keys in a key file by name, if the file exists. The master key has none."""
+    keys = read_public_keys(path).keys if is_file(path) else {}
+    return {name: key for name, key in keys.items() if name != MASTER}
+
+
 def apply_rotation(rotation: Rotation, passphrase: str | None) -> None:
     """Store the new secrets in the key files. ``passphrase`` may be None if the rotation `is_stored`."""
     for change in rotation.changes:
         assert passphrase is not None
-        change_key_file(change.path, change.added, change.retired, passphrase, os.urandom)
+        if change.path.match(REGISTRAR_KEY_FILE) and not is_file(change.path):
+            write_key_file(change.path, REGISTRAR, change.added, passphrase, os.urandom)
+        else:
+            change_key_file(change.path, change.added, change.retired, passphrase, os.urandom)
 
 
 def _retired_secrets(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:

@@ -169,9 +169,8 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
 
 
 def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
-    open_era(town, "--reason", "key_stolen", "--rotate", "sealing")
+    open_era(town, "--reason", "key_stolen")
     directory = town.district.directory
-    write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
     home = town.folder / "newcomer"
     environment = Clerk(town.district, "newcomer", home)
     made = environment.ask("join", town.district.invitation, "--school", "school-1")

@@ -376,6 +376,9 @@ def revoke_command(
     from node.admin.grants import open_agency, revoke_key
 
     agency = open_agency(agency_dir, url)
+    if agency.is_log_closed:
+        _ban(agency, key)
+        return
     sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
     suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
     value = {"key": key.hex(), "suspect_from": suspect}
@@ -385,6 +388,17 @@ def revoke_command(
         else say("revoked; its entries from {suspect} on are marked suspect", suspect)
     )
     _show_sent(agency, sent, value, line)
+
+
+def _ban(agency: AgencyDirectory, key: bytes) -> None:
+    from node.admin.grants import ban_staff_key
+
+    ban_staff_key(agency, key)
+    output.show(
+        {"key": key.hex(), "suspect_from": None, "entry_id": None, "index": None, "is_banned": True},
+        say("revoked: the node in {path} refuses this key from now on. Make a backup.", agency.path),
+        say("The log is closed, so it does not show this, and the key's entries and slips stay valid."),
+    )
 
 
 def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
@@ -451,7 +465,12 @@ def list_command(
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if agency_dir:
         from node.admin.renewal import ending_warnings
+        from node.directory.banned_keys import is_banned
 
+        banned = (
+            key for key in authority.grants if key not in authority.revoked and is_banned(agency_dir, key)
+        )
+        output.remark(*(say("revoked at this node, but not in the log: {key}", key.hex()) for key in banned))
         output.remark(*ending_warnings(authority, now().date()))
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]

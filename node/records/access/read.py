@@ -20,7 +20,8 @@ from dataclasses import dataclass, field, replace
 
 from ledger import codec
 from ledger.days import day_number, day_of
-from ledger.governance.authorization import Author, PlacedGrant
+from ledger.errors import Violation
+from ledger.governance.authorization import Author, PlacedGrant, judge_author
 from ledger.governance.events import parse_scope
 from ledger.log.leaf import Leaf
 from ledger.origin import Place
@@ -47,7 +48,7 @@ from node.own_log.sequencer import LoggedEntry, Sequencer
 from node.records.access.erased_entries import ErasedEntries
 from node.records.access.organisations import Organisations
 from node.records.intake.admission import DECLINED_ALIAS, DECLINING_ALIAS, Admission, aliases_of, names_of_act
-from node.records.intake.record_contents import RecordContents
+from node.records.intake.record_contents import BANNED, RecordContents
 from node.records.store.access_log import AccessJournal, hashes_of, pseudonyms_of
 from node.records.store.datakeys import KeyStore
 from node.records.store.losses import Losses
@@ -96,6 +97,12 @@ class RecordAccess:
     def follow_erasures(self) -> None:
         """Read the erasure journal's new lines into the index of entries with erased records."""
         self.erased_entries.follow(self.bodies.erasure_journal, self.leaves_of)
+
+    def judge_key(self, key: bytes, day: int) -> Author | Violation:
+        """Return the author with this key, or the violation if the log or a ban denies its rights."""
+        state = self.sequencer.state
+        author = judge_author(state.authority, key, day=day, index=state.size)
+        return BANNED if isinstance(author, Author) and self.contents.is_banned(key) else author
 
     def keys_at(self, units: Iterable[str]) -> list[bytes]:
         """Return the keys that were ever granted at these schools or issuers, the oldest first."""

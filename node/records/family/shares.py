@@ -55,6 +55,8 @@ class Shares:
         author = judge_author(state.authority, key, day=day, index=state.size)
         if isinstance(author, Violation):
             raise Refused((author,))
+        if self.access.contents.is_banned(key):
+            return []
         granted = {grant.scope for grant in author.grants}
         return [parse_scope(scope) for scope in query.scopes if scope_commitment(scope) in granted]
 

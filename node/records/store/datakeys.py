@@ -148,6 +148,10 @@ class KeyStore:
         yield from self._rewrap_if_old()  # also after an attempt that failed or was stopped
         self._wrapping.destroy_old(day)
 
+    def replace_stolen(self, day: int, erased: int) -> None:
+        """Replace the wrapping key now. The next `rotate_if_due` encrypts the data keys with it."""
+        self._wrapping.replace_stolen(erased, day)
+
     def backup_secret(self, staff_key: bytes, number: int) -> tuple[int, bytes | None]:
         """Derive a secret for backups of a staff workspace from wrapping key ``number``; 0 means the newest.
 

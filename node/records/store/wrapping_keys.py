@@ -51,7 +51,8 @@ class WrappingKey(ListForm, frozen=True):
     begun_at: int
     """Length of the erasure journal when the key was created."""
     erased_on: int = 0
-    """Day (since 1970) of the first erasure after the key was created, 0 if there was none."""
+    """Day (since 1970) of the first erasure after the key was created, 0 if there was none. A theft counts
+    as an erasure."""
 
     def __repr__(self) -> str:
         return f"WrappingKey({self.number})"
@@ -118,6 +119,12 @@ class WrappingKeys:
         newest = self._keys[-1]
         if not newest.erased_on and newest.begun_at != erased:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))
+
+    def replace_stolen(self, erased: int, day: int) -> None:
+        """Add a key as `add` does, so that the stolen key opens no later backup, and expires."""
+        stolen = self._keys[-1]
+        self._write((*self._keys[:-1], replace(stolen, erased_on=stolen.erased_on or day)))
+        self.add(erased)
 
     def is_due(self, day: int) -> bool:
         """Return whether the key that encrypts all data keys must be replaced on ``day``:

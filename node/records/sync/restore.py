@@ -24,7 +24,7 @@ from typing import Any
 from ledger import codec
 from ledger.days import day_number
 from ledger.errors import Malformed, Refused, VerificationError, Violation
-from ledger.governance.authorization import Author, judge_author
+from ledger.governance.authorization import Author
 from ledger.governance.events import parse_scope
 from ledger.records.paper import DAYS_TO_CONFIRM, pseudonym_of
 from ledger.records.portfolio import Portfolio, add_all, portfolio_records
@@ -324,10 +324,11 @@ class CatchingUp:
 
         The answer says whether the school is still recovering.
         """
-        losses, state, mark = self.access.losses, self.access.sequencer.state, mark_of(unit)
+        losses = self.access.losses
+        mark = mark_of(unit)
         rights = list[list[Scope]]()
         for key in self.access.keys_at([unit]):
-            author = judge_author(state.authority, key, day=hour // _HOURS_A_DAY, index=state.size)
+            author = self.access.judge_key(key, hour // _HOURS_A_DAY)
             if not isinstance(author, Violation) and losses.has_fact(key, _LISTED, unit, digest):
                 scopes = self.access.admission().scopes_of(author)
                 rights.append([scope for scope in scopes if may_confirm(scope, mark)])

@@ -43,12 +43,14 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     running = nodes.serve(district)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     plan = ("repair", "plan", "--dir", district.directory, "--reason", "key_stolen")
-    shown = ask(*plan, "-o", draft, "--rotate", "node", "--rotate", "witness")
+    shown = ask(*plan, "-o", draft)
     held = set(read_public_keys(district.directory / "keys" / "node.key").keys)
-    assert {"log.2", "node.2", "witness.2"} <= held
+    assert {"log.2", "node.2", "witness.2", "system.2", "sealing.2"} <= held
     root = district.directory / "keys" / "root.key"
-    ask("repair", "sign", draft, "--root-key", root, "-o", entry, code=2)
-    signed = ask("repair", "sign", draft, "--root-key", root, "-o", entry, *registrar())
+    ask("repair", "sign", draft, "--root-key", root, "-o", entry, *registrar(), code=2)
+    signed = ask(
+        "repair", "sign", draft, "--root-key", root, "-o", entry, "--registrar", *shown["registrars"]
+    )
     assert signed["kept"] == shown["kept"] and signed["reason_code"] == "key_stolen"
     ask("repair", "open", entry, "--dir", district.directory)
     running.stop()
@@ -98,8 +100,8 @@ def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) 
     at_rest(running)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     district, sport = made["district"].directory, made["sport"].directory
-    ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
-    ask("repair", "sign", draft, "--dir", district, "-o", entry, *registrar())
+    shown = ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
+    ask("repair", "sign", draft, "--dir", district, "-o", entry, "--registrar", *shown["registrars"])
     ask("repair", "open", entry, "--dir", sport, code=2)
     assert not (sport / "era.entry").exists()
     ask("repair", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)

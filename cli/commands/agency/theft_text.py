@@ -1,0 +1,121 @@
+"""Tells an operator what remains to be done after the repair of a theft."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+from cli.commands.agency.node_commands import NodeCommands
+from ledger.origin import parse_origin
+from node.admin.theft import DatedGrant, TheftReport
+from node.directory.config import FILE_NAME, Config
+from pledger.base.system import as_typed
+from pledger.i18n import say
+
+GRANTS_SHOWN = 20
+"""Most grants on the screen if the day of the theft is unknown. A region has thousands."""
+
+
+def theft_value(report: TheftReport) -> dict[str, Any]:
+    """Return the grants to check, and the files with a root or recovery key, as JSON."""
+    return {
+        "grants_to_check": list(map(_grant_value, report.grants)),
+        "stolen_key_files": list(map(str, (*report.root_files, *report.recovery_files))),
+    }
+
+
+def _grant_value(grant: DatedGrant) -> dict[str, str]:
+    place = grant.placed.place
+    return {
+        "key": grant.placed.grant.key.hex(),
+        "granted_on": grant.day.isoformat(),
+        "granted_at": f"{place.era}:{place.index}",
+    }
+
+
+def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
+    """Yield the grants that a thief may have made, each with the command that shuts its key out."""
+    folder = NodeCommands(config.directory).folder
+    shown = report.grants if report.stolen_on else report.grants[:GRANTS_SHOWN]
+    if report.stolen_on:
+        yield say("Grants made since {day}: {grants}.", day=report.stolen_on, grants=len(shown))
+    elif shown:
+        yield say(
+            "The day of the theft is unknown, so here are the newest grants ({shown} of {grants}). To list "
+            "all grants since the theft: pledger repair plan --reason key_stolen --dir {dir} --stolen-on DAY",
+            shown=len(shown),
+            grants=len(report.grants),
+            dir=folder,
+        )
+    if shown:
+        yield say(
+            "The repair does not end these grants. Once it is applied, revoke only those that your registrar "
+            "did not make. To see schools and roles: pledger staff list --agency-dir {dir}",
+            folder,
+        )
+    for grant in map(_grant_value, shown):
+        words = [grant["key"], "--suspect-from", grant["granted_at"], "--agency-dir", str(config.directory)]
+        yield say("  {day}: pledger staff revoke {options}", day=grant["granted_on"], options=as_typed(words))
+
+
+def secret_lines(config: Config, report: TheftReport) -> Iterator[str]:
+    """Yield what to do about each secret that a repair cannot replace."""
+    commands = NodeCommands(config.directory)
+    yield say("The thief can read all records that the server held. Tell your data protection officer.")
+    yield say("Change the node's passphrase: pledger agency passphrase --dir {dir}", commands.folder)
+    if config.log_store:
+        yield say("Change the passwords of both databases, in PostgreSQL and in ~/.pgpass.")
+    yield say("After changing the passphrase, restart the node: {command}", commands.restart)
+    yield say(
+        "Then make a backup, because the present copy of the keys has only stolen keys: {command}",
+        commands.backup(report.backup),
+    )
+    if len(report.dropped_registrars) > 1:
+        yield say(
+            "All registrar keys are replaced. To bring back a key that was never on this server: pledger "
+            "agency card --dir {dir} --add-registrar KEY --root-key FILE",
+            commands.folder,
+        )
+    yield say(
+        "The thief can still sign awards for digital wallets. To invalidate them, and all genuine awards so "
+        "far, put this line at the top of {path} and restart the node: stolen_keys = {keys}",
+        path=config.directory / FILE_NAME,
+        keys=json.dumps([key.hex() for key in report.award_keys]),
+    )
+    yield from _root_key_lines(config, report)
+
+
+def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
+    folder = NodeCommands(config.directory).folder
+    if report.has_sheet:
+        yield say(
+            "The sheet of passphrases is on this server too. Change the passphrase of each key that it "
+            "lists (pledger agency passphrase FILE), then delete it."
+        )
+    for path in report.recovery_files:
+        yield say(
+            "The recovery key is on this server too ({path}). Make a new key (pledger roster recovery-key "
+            "-o FILE), and have the agencies sign and post this draft: pledger roster draft --next "
+            "--recovery-key KEY --dir {dir} -o roster.json",
+            path=path,
+            dir=folder,
+        )
+    if not report.root_files:
+        yield say("The root key is not in the node's folder. If it was on this server, replace it too:")
+    for path in report.root_files:
+        yield say(
+            "The root key is on this server too ({path}), so the thief can undo this repair. Replace it now:",
+            path,
+        )
+    words = [config.agency, "--title", report.title, "--ledger", config.ledger, "--url", config.url]
+    yield say("  1. On another computer: pledger agency new {options} --dir new-root", as_typed(words))
+    yield say(
+        "  2. Have the other agencies, or yours if it is the only one, sign and post this draft: "
+        "pledger roster draft --next new-root/agency.json "
+        "--last-era {agency}={era} --dir {dir} -o roster.json",
+        agency=config.agency,
+        era=parse_origin(report.card.origin).era,
+        dir=folder,
+    )
+    yield say("  3. Then: pledger repair --dir {dir} --root-key new-root/keys/root.key", folder)
