@@ -464,14 +464,7 @@ def list_command(
             raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if agency_dir:
-        from node.admin.renewal import ending_warnings
-        from node.directory.banned_keys import is_banned
-
-        banned = (
-            key for key in authority.grants if key not in authority.revoked and is_banned(agency_dir, key)
-        )
-        output.remark(*(say("revoked at this node, but not in the log: {key}", key.hex()) for key in banned))
-        output.remark(*ending_warnings(authority, now().date()))
+        _warn_of_keys(agency_dir, authority)
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
     if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
@@ -495,6 +488,17 @@ def list_command(
     )
     if agency:
         _advise_widening(narrow, agency.path, url, passphrase_file, school)
+
+
+def _warn_of_keys(directory: Path, authority: Authority) -> None:
+    """Name the keys whose rights end soon, and the banned keys that the log does not show as revoked."""
+    from node.admin.renewal import ending_warnings
+    from node.directory.banned_keys import is_banned
+
+    output.remark(*ending_warnings(authority, now().date()))
+    for key in authority.grants:
+        if key not in authority.revoked and is_banned(directory, key):
+            output.remark(say("revoked at this node, but not in the log: {key}", key.hex()))
 
 
 RoleOf = Callable[[Grant], tuple[str | None, str | None]]
