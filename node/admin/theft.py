@@ -16,7 +16,6 @@ from node.admin.eras import opening_parts
 from node.directory.config import Config
 from node.service.agency_files import AgencyFiles
 from node.service.folder import SHEET_FILE
-from node.store import notes
 from pledger.base.files import is_file
 from pledger.base.keyfile import RECOVERY, root_key_files
 
@@ -46,7 +45,6 @@ class TheftReport:
     recovery_files: Sequence[Path]
     has_sheet: bool
     """Whether the sheet with the passphrases of the root and recovery keys is still in the folder."""
-    backup: notes.BackupNote | None
 
 
 def report_theft(config: Config, opening: Sequence[bytes], stolen_on: datetime.date | None) -> TheftReport:
@@ -75,7 +73,6 @@ def report_theft(config: Config, opening: Sequence[bytes], stolen_on: datetime.d
         root_files=[path for folder in folders for path in root_key_files(folder)],
         recovery_files=[path for folder in folders for path in root_key_files(folder, RECOVERY)],
         has_sheet=is_file(config.directory / SHEET_FILE),
-        backup=notes.read_note(config.data / notes.LAST_BACKUP_FILE, notes.BackupNote),
     )
 
 

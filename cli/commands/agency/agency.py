@@ -159,7 +159,7 @@ def passphrase(
         *(f"changed {path}" for path in changed),
         "  next: replace the other copies of this file"
         if plan.is_root
-        else "  next: make a backup"
+        else f"  next: make a backup, and restart the node: {NodeCommands(directory).restart}"
         if is_stored
         else "  next: save it in /var/lib/pledger/AGENCY.passphrase, restart the service and make a backup",
     )

@@ -6,7 +6,6 @@ import shlex
 from pathlib import Path
 
 from node.admin.install import installed_as
-from node.store.notes import BackupNote
 from pledger.i18n import say
 
 
@@ -42,12 +41,10 @@ class NodeCommands:
             return " && ".join([self._systemctl("stop"), *commands, self.start])
         return say("stop the node if it runs, then: {command}", " && ".join([*commands, self.start]))
 
-    def backup(self, last: BackupNote | None) -> str:
-        """Return the command that makes a backup where the ``last`` is. An installed node has its folders."""
+    def backup(self, backups: str, keys: str) -> str:
+        """Return the command that makes a backup. An installed node has its own folders for that."""
         if self._service:
             return f"systemctl start pledger-backup@{self._service}"
-        backups = shlex.quote(str(Path(last.file).parent)) if last else "BACKUPS"
-        keys = shlex.quote(last.keys) if last else "COPY_OF_KEYS"
         return f"pledger node backup --dir {self.folder} --to {backups} --keys {keys}"
 
     def _systemctl(self, verb: str) -> str:

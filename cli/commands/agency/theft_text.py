@@ -40,7 +40,9 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
     shown = report.grants if report.stolen_on else report.grants[:GRANTS_SHOWN]
     if report.stolen_on:
         yield say("Grants made since {day}: {grants}.", day=report.stolen_on, grants=len(shown))
-    elif shown:
+    elif len(shown) == len(report.grants):
+        yield say("The day of the theft is unknown, so all grants are listed: {grants}.", len(shown))
+    else:
         yield say(
             "The day of the theft is unknown, so here are the newest grants ({shown} of {grants}). To list "
             "all grants since the theft: pledger repair plan --reason key_stolen --dir {dir} --stolen-on DAY",
@@ -63,14 +65,13 @@ def secret_lines(config: Config, report: TheftReport) -> Iterator[str]:
     """Yield what to do about each secret that a repair cannot replace."""
     commands = NodeCommands(config.directory)
     yield say("The thief can read all records that the server held. Tell your data protection officer.")
-    yield say("Change the node's passphrase: pledger agency passphrase --dir {dir}", commands.folder)
+    yield say(
+        "Change the node's passphrase, and then make a backup, because the present copy of the keys has only "
+        "stolen keys: pledger agency passphrase --dir {dir}",
+        commands.folder,
+    )
     if config.log_store:
         yield say("Change the passwords of both databases, in PostgreSQL and in ~/.pgpass.")
-    yield say("After changing the passphrase, restart the node: {command}", commands.restart)
-    yield say(
-        "Then make a backup, because the present copy of the keys has only stolen keys: {command}",
-        commands.backup(report.backup),
-    )
     if len(report.dropped_registrars) > 1:
         yield say(
             "All registrar keys are replaced. To bring back a key that was never on this server: pledger "
@@ -102,7 +103,12 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
             dir=folder,
         )
     if not report.root_files:
-        yield say("The root key is not in the node's folder. If it was on this server, replace it too:")
+        yield say(
+            "The root key is not in the node's folder. If it was on this server, the thief can undo this "
+            "repair: make a new root key with pledger agency new, and have the agencies vote it into the "
+            "roster."
+        )
+        return
     for path in report.root_files:
         yield say(
             "The root key is on this server too ({path}), so the thief can undo this repair. Replace it now:",
