@@ -376,6 +376,9 @@ def revoke_command(
     from node.admin.grants import open_agency, revoke_key
 
     agency = open_agency(agency_dir, url)
+    if agency.is_log_closed:
+        _ban(agency, key)
+        return
     sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
     suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
     value = {"key": key.hex(), "suspect_from": suspect}
@@ -385,6 +388,17 @@ def revoke_command(
         else say("revoked; its entries from {suspect} on are marked suspect", suspect)
     )
     _show_sent(agency, sent, value, line)
+
+
+def _ban(agency: AgencyDirectory, key: bytes) -> None:
+    from node.admin.grants import ban_staff_key
+
+    ban_staff_key(agency, key)
+    output.show(
+        {"key": key.hex(), "suspect_from": None, "entry_id": None, "index": None, "is_banned": True},
+        say("revoked: the node in {path} refuses this key from now on. Make a backup.", agency.path),
+        say("The log is closed, so it does not show this, and the key's entries and slips stay valid."),
+    )
 
 
 def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
@@ -450,9 +464,7 @@ def list_command(
             raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if agency_dir:
-        from node.admin.renewal import ending_warnings
-
-        output.remark(*ending_warnings(authority, now().date()))
+        _warn_of_keys(agency_dir, authority)
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
     if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
@@ -476,6 +488,17 @@ def list_command(
     )
     if agency:
         _advise_widening(narrow, agency.path, url, passphrase_file, school)
+
+
+def _warn_of_keys(directory: Path, authority: Authority) -> None:
+    """Name the keys whose rights end soon, and the banned keys that the log does not show as revoked."""
+    from node.admin.renewal import ending_warnings
+    from node.directory.banned_keys import is_banned
+
+    output.remark(*ending_warnings(authority, now().date()))
+    for key in authority.grants:
+        if key not in authority.revoked and is_banned(directory, key):
+            output.remark(say("revoked at this node, but not in the log: {key}", key.hex()))
 
 
 RoleOf = Callable[[Grant], tuple[str | None, str | None]]
