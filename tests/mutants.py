@@ -168,6 +168,7 @@ def hunt(tree: Path, mutant: Mutant, seeds: int = SEEDS) -> MutantResult:
 def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
     """Yield the result of each mutant when it is ready; exit if the tests fail without a mutant."""
     with tempfile.TemporaryDirectory(prefix="mutants-") as base, ThreadPoolExecutor(jobs) as pool:
+        Path(base).chmod(0o755)  # some tests run the copies as another user
         trees: queue.SimpleQueue[Path] = queue.SimpleQueue()
         for number in range(jobs):
             copy_tree(Path(base) / str(number))

@@ -184,12 +184,15 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
     program = Path(sysconfig.get_path("scripts")) / "pledger"
     if server.is_real and not system.is_root():
         raise Usage("only root can install a node: type the command with sudo")
-    if server.is_real and any(program.is_relative_to(home) for home in ("/home", "/root")):
-        raise Usage(
-            "the service cannot run {program}, because it is in a home folder: install pledger in "
-            "/opt/pledger",
-            program,
-        )
+    for path in (program, system.interpreter()):
+        if server.is_real and any(path.is_relative_to(home) for home in ("/home", "/root")):
+            raise Usage(
+                "the service cannot run {program}, because it is in a home folder: install pledger in "
+                "/opt/pledger",
+                path,
+            ).with_advice("program.closed")
+    if system.is_root():
+        system.check_program_usable(*_user_ids(server) or ())
     files = [
         *_unit_steps(server, program),
         *_link_steps(

@@ -22,11 +22,13 @@ import socket
 import struct
 import subprocess
 import sys
+import sysconfig
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO, TextIO, TypeAlias
 
+from ledger.errors import StoreError
 from ledger.sentence import Sentence
 
 PASSPHRASE_VARIABLE = "PLEDGER_PASSPHRASE"
@@ -211,11 +213,47 @@ def as_owner(folder: Path) -> Iterator[None]:
 
     That user could put links into the folder, and paths into its settings, that make root access any file.
     Programs that the block starts cannot become root again. The process stays root if a root-owned parent
-    folder, such as /root, denies the owner access.
+    folder, such as /root, denies the owner access. Raise as `check_program_usable` before the block begins.
     """
     user, group = _controlling_ids(folder.absolute()) if is_root() else (0, 0)
+    if user:
+        check_program_usable(user, group)
     with _as_user(user, group) if user else contextlib.nullcontext():
         yield
+
+
+def check_program_usable(user: int = _NOBODY, group: int = _NOBODY) -> None:
+    """Raise `StoreError` unless a user can run this Python, and read all files of the program. Only for root.
+
+    Python loads modules, codecs and data at any moment, so a command could fail halfway. To read them as
+    root, the command would have to keep the very rights that `as_owner` gives up.
+    """
+    needs = {str(interpreter()): os.X_OK, **dict.fromkeys(_program_files(), os.R_OK)}
+    with _as_user(user, group):
+        closed = [path for path, mode in needs.items() if not os.access(path, mode)]
+    if path := next(filter(os.path.exists, closed), None):
+        raise StoreError(
+            "the node's user has no permission to use {path}, which belongs to this installation of Python "
+            "and pledger",
+            path,
+        ).with_advice("program.closed")
+
+
+def interpreter() -> Path:
+    """Return the file of the running Python, to which a virtual environment only links."""
+    return Path(sys.executable).resolve()
+
+
+def _program_files() -> Iterator[str]:
+    """Yield the folders and files of Python's library, the installed libraries and our own packages."""
+    libraries = {sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib")}
+    packages = [str(Path(__file__).parents[2] / name) for name in ("ledger", "pledger", "node", "cli")]
+    for top in (*sorted(libraries), *packages):
+        for folder, inner, names in os.walk(top):
+            # Python works without its caches, and a virtual environment without the system's libraries.
+            inner[:] = sorted(set(inner) - {"__pycache__", "site-packages"})
+            yield folder
+            yield from (f"{folder}/{name}" for name in names)
 
 
 @contextlib.contextmanager

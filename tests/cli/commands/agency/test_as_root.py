@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import os
 import shutil
+import subprocess
+import sys
+import sysconfig
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +15,7 @@ import pytest
 
 from cli.terminal import output
 from node.directory.stored_passphrase import stored_passphrase_path
+from pledger.base import system
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
 from tests.support.permissions import NOBODY, give_away
@@ -142,3 +146,36 @@ def test_status_reads_the_folder_as_its_owner(server: Path, agency: Agency) -> N
     (agency.directory / "node.toml").unlink()
     (agency.directory / "node.toml").symlink_to(server / "etc/shadow")
     assert "Permission denied" in say("status", "--dir", agency.directory, code=3)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("closed", ["", "encodings/idna.py"], ids=["all of it", "one codec"])
+def test_a_python_that_the_owner_cannot_read_changes_nothing(
+    server: Path, agency: Agency, closed: str
+) -> None:
+    """As with pyenv in root's home. Python loads the codec only when it first connects to a node."""
+    library = Path(sysconfig.get_path("stdlib"))
+    copy = server / "python" / library.relative_to(sys.base_prefix)
+    shutil.copytree(library, copy, ignore=shutil.ignore_patterns("test", "site-packages", "config-*"))
+    (copy / closed).chmod(0o700)
+    paths = [str(Path(system.__file__).parents[2]), sysconfig.get_path("purelib")]
+    variables = {**os.environ, "PYTHONHOME": str(server / "python"), "PYTHONPATH": os.pathsep.join(paths)}
+    before = {path: path.stat().st_mtime_ns for path in agency.directory.rglob("*")}
+    for words in (
+        (
+            "repair",
+            "--dir",
+            agency.directory,
+            "--root-key",
+            server / "stick/root.key",
+            "--reason",
+            "key_stolen",
+        ),
+        ("node", "install", "sport", "--root", server / "machine"),
+    ):
+        command = [sys.executable, "-m", "pledger", *map(str, words), "--yes"]
+        done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+        assert done.returncode == output.UNREACHABLE, done.stderr
+        assert f"no permission to use {copy / closed}," in done.stderr and "-m venv" in done.stderr
+    assert {path: path.stat().st_mtime_ns for path in agency.directory.rglob("*")} == before
+    assert not (server / "machine").exists()
