@@ -44,6 +44,7 @@ from pledger.errors import (
 )
 from pledger.i18n import say, translated, translated_under
 from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
+from pledger.protocol.node_name import OtherNode
 
 if TYPE_CHECKING:  # too slow to load for every command
     from pledger.workspace.families.shares import AnsweredQuery
@@ -180,6 +181,13 @@ _BY_CODE: Mapping[str, Advice] = {
     "record.supersedes": _LOST_AT_THE_NODE,
     "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the workspace's folder")),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
+    "program.closed": Advice(
+        terminal=Sentence(
+            "nothing was changed. Install pledger with the system's Python, where all users can read it "
+            "(umask 022; /usr/bin/python3 -m venv /opt/pledger), and repeat the command with "
+            "/opt/pledger/bin/pledger"
+        )
+    ),
     "outbox.prefix": Advice(terminal=Sentence("to see the entries, type pledger outbox list")),
     "subject.similar": Advice(terminal=Sentence("if it is a separate subject, add --apart")),
     "feed.last_day": Advice(terminal=Sentence("set the last day with --until DAY")),
@@ -204,6 +212,16 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         page_todo=Sentence(
             "The answer did not come from the agency's server. If this network asks you to log in, do that "
             "in another tab, then try again. Signed lists are kept, and will be sent automatically."
+        ),
+    ),
+    OtherNode: Advice(
+        terminal=Sentence(
+            "send the message above to the node's operator, who has to check where this address is "
+            "forwarded. Nothing that you signed is lost (see pledger outbox list)"
+        ),
+        page_todo=Sentence(
+            "Show this message to the agency's operator. Signed lists are kept, and will be sent "
+            "automatically."
         ),
     ),
     WrongCertificate: Advice(

@@ -6,7 +6,9 @@ from contextlib import suppress
 
 from ledger.errors import LedgerError
 from node.directory.config import Config
+from node.directory.rosters import load_rosters
 from pledger.client.http_client import HttpClient
+from pledger.protocol.node_name import NodeName
 from pledger.protocol.procedures import fetch_json
 
 ANSWER_S = 5.0
@@ -26,3 +28,9 @@ def command_url(config: Config) -> str:
             if status.get("agency") == config.agency and status.get("cause") != "standby":
                 return config.local_url
     return config.url
+
+
+def own_client(config: Config, url: str | None = None) -> HttpClient:
+    """Return a client that accepts only the agency's own node, at ``url`` or else at `command_url`."""
+    rosters, _ = load_rosters(config)
+    return HttpClient(url or command_url(config), node=NodeName(config.agency, rosters[0].hash))

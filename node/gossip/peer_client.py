@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TypeVar
 
 from ledger.errors import (
@@ -19,8 +20,9 @@ from node.gossip.pull_schedule import (
 )
 from node.own_log.own_log import OwnLog
 from pledger.protocol.environment import Environment, drive
-from pledger.protocol.messages import OtherAnswer, Procedure, Request, Unreachable
+from pledger.protocol.messages import OtherAnswer, Procedure, Request, Response, Unreachable
 from pledger.protocol.node_header import authenticated
+from pledger.protocol.node_name import NameCheck, NodeName, OtherNode
 from pledger.protocol.procedures import fetch_head_list
 
 PEER_PAUSE_MAX_S = 60.0
@@ -41,6 +43,7 @@ class PeerClient:
         self._peers = peers
         self._clock = clock
         self._env = env
+        self._names = NameCheck()
         base_s = min(1.0, config.pull_interval_s)
         self.backoff: Backoff[str] = Backoff(env.random, base_s=base_s, pause_max_s=PEER_PAUSE_MAX_S)
         """The pause of each agency that has failed."""
@@ -55,25 +58,28 @@ class PeerClient:
         different server answers at an address, the status shows this. A proxy's 502 counts as such an answer
         only if the node answers at another address; otherwise the node may just be stopped.
         """
-        failed, others = list[Unreachable](), dict[str, OtherAnswer]()
+        failed = list[Unreachable]()
+        others = dict[str, OtherAnswer | OtherNode]()
+        expected = NodeName(agency, self._rosters.ledger_id)
+        exchange = partial(self._names.exchange, partial(self._sign_and_send, agency), expected)
         try:
             for url in self._peers.addresses(agency):
                 try:
-                    result = await drive(
-                        lambda url, request: self._env.exchange(url, self._signed(agency, request)),
-                        url,
-                        procedure(),
-                    )
+                    result = await drive(exchange, url, procedure())
                 except Unreachable as error:
                     failed.append(error)
-                    if isinstance(error, OtherAnswer):
+                    if isinstance(error, OtherAnswer | OtherNode):
                         others[url] = error
                 else:
                     self._peers.note_answer(agency)
                     return result
             if failed:  # an agency without an address exchanges folders
                 self._peers.note_silence(agency, failed, self._env.now_ms())
-            others = {url: answer for url, answer in others.items() if not answer.is_node_down}
+            others = {
+                url: answer
+                for url, answer in others.items()
+                if isinstance(answer, OtherNode) or not answer.is_node_down
+            }
             raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
         finally:
             self._peers.note_wrong_servers(agency, {url: str(answer) for url, answer in others.items()})
@@ -94,8 +100,8 @@ class PeerClient:
         if self._silent.pop(agency, False):
             self.backoff.clear(agency)
 
-    def _signed(self, agency: str, request: Request) -> Request:
-        return authenticated(
+    async def _sign_and_send(self, agency: str, url: str, request: Request) -> Response:
+        signed = authenticated(
             request,
             ledger_id=self._rosters.ledger_id,
             sender=self._config.agency,
@@ -103,3 +109,4 @@ class PeerClient:
             signer=self._own.node_signer,
             now_s=max(0, self._env.now_ms() // 1000),
         )
+        return await self._env.exchange(url, signed)

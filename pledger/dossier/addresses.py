@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from ledger.errors import Malformed, MissingData
 from ledger.log.layout import Source
 from pledger.dossier.sources import HttpSource, open_path
+from pledger.protocol.node_name import NodeName
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -29,12 +30,15 @@ def is_address(place: str) -> bool:
 
 
 @contextlib.contextmanager
-def open_source(place: str) -> Iterator[Source]:
-    """Open a ledger's published files in a folder, a ZIP or at a URL, and yield a `Source` for them."""
+def open_source(place: str, node: NodeName | None = None) -> Iterator[Source]:
+    """Open a ledger's published files in a folder, a ZIP or at a URL, and yield a `Source` for them.
+
+    With ``node``, no other node may answer at the URL.
+    """
     if place.startswith(("http://", "https://")):
         from pledger.client.http_client import HttpClient  # loading takes 0.2 s, and files do not need it
 
-        with HttpClient(place) as client:
+        with HttpClient(place, node=node) as client:
             yield HttpSource(client)
     elif is_address(place):
         yield StoreSource(place)

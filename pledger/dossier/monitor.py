@@ -2,6 +2,8 @@
 
 A monitor has no key and trusts no node. Its copy never loses a signed checkpoint
 (`pledger.dossier.publishing`), so even all agencies together cannot replace a history without being noticed.
+
+The copy is stored at once, because it is evidence. What was reported is stored apart, after the report.
 """
 
 from __future__ import annotations
@@ -14,22 +16,24 @@ from pathlib import Path
 from random import Random
 from typing import Literal, TypeAlias
 
+from ledger import codec
 from ledger.days import hour_text
-from ledger.errors import Conflict, LedgerError, MissingData, StoreError, VerificationError
+from ledger.errors import Conflict, LedgerError, Malformed, MissingData, StoreError, VerificationError
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path
 from ledger.rules import RULES
-from ledger.sentence import Sentence, unpack
+from ledger.sentence import Sentence, pack, unpack
 from ledger.verify.changes import log_changes, roster_changes
 from ledger.verify.rosters import read_checked_rosters
 from pledger.base.failures import contained
-from pledger.base.files import make_folder, open_to_append
+from pledger.base.files import is_present, make_folder, open_to_append, read_file, replace_file
 from pledger.base.system import held
 from pledger.dossier.certificates import Offers
 from pledger.dossier.publishing import RIVALS, publish
-from pledger.dossier.sources import LimitedSource, branches_in
-from pledger.dossier.verified_copy import Verified, VerifiedCopy
+from pledger.dossier.sources import HttpSource, LimitedSource, branches_in
+from pledger.dossier.verified_copy import FILE_BYTES_MAX, Verified, VerifiedCopy
 from pledger.protocol.invitation import Invitation
+from pledger.protocol.node_name import NodeName, OtherNode, fetch_name
 
 Weight: TypeAlias = Literal["news", "doubt", "alarm"]
 Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
@@ -40,6 +44,7 @@ NODES_MAX = 5
 NODE_BYTES_MAX, NODE_SECONDS_MAX = 256 * 1024 * 1024, 600
 """Most that a round spends on each of these nodes. They only add what the invitation's node lacks."""
 LOCK_FILE = "watch.lock"
+REPORTED_FILE = "reported.json"
 _FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
 """Rules that leave a verdict incomplete, although an agency has signed two histories."""
 
@@ -55,6 +60,16 @@ class Observation:
     text: str
 
 
+@dataclass(frozen=True, slots=True)
+class Reported:
+    """How far the monitor's reports have reached their reader."""
+
+    verified: Verified | None
+    """The state of the copy at the last report. Every change since then is news."""
+    due_alarms: tuple[tuple[str, str], ...] = ()
+    """Code and packed text of the alarms since then. A node may show a false file only once."""
+
+
 @dataclass(slots=True)
 class Round:
     """The results of a monitor's round: observations, and the nodes that were asked and that answered."""
@@ -63,8 +78,10 @@ class Round:
     asked: set[str] = field(default_factory=set)
     unanswered: dict[str, str] = field(default_factory=dict)
     """The addresses that did not answer, each with its error message."""
-    answered: set[str] = field(default_factory=set)
-    """Addresses of the nodes whose files were downloaded."""
+    names: dict[str, NodeName | None] = field(default_factory=dict)
+    """The addresses whose files were downloaded, each with the name that the node there gives."""
+    misdirected: set[str] = field(default_factory=set)
+    """The addresses of an agency at which another agency's node has answered."""
     confirmed: set[LogPath] = field(default_factory=set)
     """The copy's checkpoints whose leaves a node has shown in full."""
     rewrites: list[tuple[LogPath, str]] = field(default_factory=list)
@@ -74,6 +91,17 @@ class Round:
     rosters: int = 0
     """Most roster versions that a node has shown."""
     entries: int = 0
+
+    @property
+    def answered(self) -> set[str]:
+        """One address for each node that has answered, if possible the node's own."""
+        urls = [*sorted(self.misdirected), *sorted(self.names.keys() - self.misdirected)]
+        return set({self.names[url] or url: url for url in urls}.values())
+
+    def has_answered(self, agency: str | None, url: str) -> bool:
+        """Return whether an agency's node has answered at an address. None stands for any agency."""
+        name = self.names.get(url)
+        return url in self.names and (name is None or agency in (None, name.agency))
 
 
 class Monitor:
@@ -90,8 +118,12 @@ class Monitor:
         self._progress = progress
         self._copy = VerifiedCopy(folder, progress)
 
-    def run_round(self, hour: int, chance: Random) -> Round:
+    def run_round(
+        self, hour: int, chance: Random, report: Callable[[Round], None] = lambda found: None
+    ) -> Round:
         """Bring the copy up to date, verify what is new, and return the findings. ``hour`` is since 1970.
+
+        Unless ``report`` returns, the next round repeats the news and the alarms.
 
         A node's failure is a finding. Raise `LedgerError` if the folder cannot be used, if the invitation
         does not fit the copy, or if the very first node fails.
@@ -100,10 +132,42 @@ class Monitor:
         with open_to_append(self._folder / LOCK_FILE) as lock, held(lock) as is_held:
             if not is_held:
                 raise Conflict("another monitor is already running in {folder}", self._folder)
-            return self._run_round(hour, chance)
+            found = Round()
+            reported = self._read_reported(found)
+            self._store_reported(reported)
+            after = self._observe(found, reported.verified, hour, chance)
+            alarms = tuple(
+                (seen.code, pack(seen.text)) for seen in found.observations if seen.weight == "alarm"
+            )
+            try:
+                self._store_reported(Reported(reported.verified, alarms))
+            finally:  # a full disk must not hold back an alarm
+                report(found)
+            self._store_reported(Reported(after))
+            return found
 
-    def _run_round(self, hour: int, chance: Random) -> Round:
-        found, before = Round(), self._copy.last()
+    def _read_reported(self, found: Round) -> Reported:
+        """Return what was reported, and add the alarms that are still due to ``found``."""
+        path = self._folder / REPORTED_FILE
+        reported = Reported(self._copy.last())
+        if is_present(path):
+            try:
+                reported = codec.load_json(Reported, read_file(path, bytes_max=FILE_BYTES_MAX), path)
+            except Malformed:
+                text = Sentence("{path} was damaged, so earlier news may be missing from this report", path)
+                found.observations.append(Observation("news", "note", text))
+        found.observations += [Observation("alarm", code, unpack(text)) for code, text in reported.due_alarms]
+        return reported
+
+    def _store_reported(self, reported: Reported) -> None:
+        path = self._folder / REPORTED_FILE
+        data = codec.dump_json(reported)
+        if not is_present(path) or read_file(path, bytes_max=FILE_BYTES_MAX) != data:
+            replace_file(path, data)
+
+    def _observe(self, found: Round, reported: Verified | None, hour: int, chance: Random) -> Verified:
+        """Ask the nodes, add all findings to ``found``, and return the new state of the copy."""
+        before = self._copy.last()
         if before is None:
             self._download(self._invitation.url, found, self._invitation.check_rosters)
         else:
@@ -118,27 +182,28 @@ class Monitor:
         known = before or self._copy.verify(rosters, None, found.offers)
         agencies = list(rosters[-1].agencies)
         for agency in chance.sample(agencies, min(NODES_MAX, len(agencies))):
-            self._ask(_addresses(agency, known, rosters[-1]), found)
+            self._ask(_addresses(agency, known, rosters[-1]), found, agency)
         rosters, after = self._verify(known, found)
-        if moved := _moved_agencies(known, after):
+        if moved := _moved_agencies(reported or known, after):
             for agency, urls in moved.items():
                 text = Sentence("{agency} has a new address: {urls}", agency=agency, urls=", ".join(urls))
                 found.observations.append(Observation("news", "address", text))
-                self._ask(urls, found)
+                self._ask(urls, found, agency)
             rosters, after = self._verify(after, found)
+        self._note_misdirected(after, rosters[-1], found)
         found.observations += _silent_nodes(found, after)
         found.observations += self._losses(rosters, after, found)
-        found.observations += _verified_news(before, after, rosters)
+        found.observations += _verified_news(reported, after, rosters)
         found.observations += self._stalled_logs(after, rosters[-1], found, hour)
         found.observations = list(dict.fromkeys(found.observations))
         found.entries = sum(log.counts.entries for log in after.logs.values())
-        return found
+        return after
 
     def _verify(self, known: Verified, found: Round) -> tuple[list[Roster], Verified]:
         rosters = read_checked_rosters(self._copy.source, self._invitation.ledger_id)
         return rosters, self._copy.verify(rosters, known, found.offers)
 
-    def _ask(self, urls: Sequence[str], found: Round) -> None:
+    def _ask(self, urls: Sequence[str], found: Round, agency: str | None = None) -> None:
         """Download a node's files from the first of its addresses that answers, unless this round has done
         so."""
         for url in urls:
@@ -152,13 +217,14 @@ class Monitor:
                     found.observations.append(Observation("alarm", "false", _about(url, error)))
                 except LedgerError as error:
                     found.unanswered[url] = _about(url, error)
-            if url in found.answered:
+            if found.has_answered(agency, url):
                 return
 
     def _download(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
         found.asked.add(url)
         with self._connect(url) as source:
             ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
+            name = source.client.run(fetch_name()) if isinstance(source, HttpSource) else None
             if url != self._invitation.url:
                 source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)
             result = publish(
@@ -170,10 +236,21 @@ class Monitor:
                 check_rosters,
                 offers=found.offers,
             )
-        found.answered.add(url)
+        found.names[url] = name
         found.confirmed |= result.confirmed
         found.rewrites += [(path, str(error)) for path, error in result.rewrites.items()]
         found.rosters = max(found.rosters, result.rosters)
+
+    def _note_misdirected(self, verified: Verified, roster: Roster, found: Round) -> None:
+        """Add a doubt for each current address of an agency at which another agency's node has answered."""
+        for agency in roster.agencies:
+            former = verified.logs[agency].former_urls if agency in verified.logs else ()
+            for url in _addresses(agency, verified, roster):
+                name = found.names.get(url)
+                if name and name.agency != agency and url.rstrip("/") not in former:
+                    error = OtherNode(url, expected=NodeName(agency, self._invitation.ledger_id), found=name)
+                    found.misdirected.add(url)
+                    found.observations.append(Observation("doubt", "unanswered", str(error)))
 
     def _losses(self, rosters: Sequence[Roster], verified: Verified, found: Round) -> Iterator[Observation]:
         """Yield a finding for each rewritten log, removed entry, and conflicting or missing roster.
@@ -209,7 +286,9 @@ class Monitor:
             if agency not in roster.agencies:
                 continue
             if found.answered and _is_lost(log.path, verified, found):
-                is_own_word = not found.answered.isdisjoint(_addresses(agency, verified, roster))
+                is_own_word = any(
+                    found.has_answered(agency, url) for url in _addresses(agency, verified, roster)
+                )
                 text = Sentence(
                     "{origin}: the local copy has {size} entries, but none of the nodes that answered still "
                     "has them all",

@@ -31,6 +31,7 @@ from pledger.protocol.invitation import (
     parse_invitation,
 )
 from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.node_name import NodeName
 from pledger.protocol.procedures import fetch_receipt
 
 PUBLISH_MAX_S = 5.0
@@ -135,7 +136,8 @@ def await_own_entries(home: Path) -> list[str]:
     workspace = open_workspace(home)
     await_own_node(workspace)
     lines, entry_id = [], newest_accepted(workspace.database_path)
-    if entry_id is not None and not _await_published(workspace.target().url, entry_id):
+    target = workspace.target()
+    if entry_id is not None and not _await_published(target.url, target.node, entry_id):
         lines.append(
             say("Not covered: entry {entry}, which the node has not published yet.", entry_id.hex()[:16])
         )
@@ -150,13 +152,13 @@ def await_own_entries(home: Path) -> list[str]:
     return lines
 
 
-def _await_published(url: str, entry_id: bytes) -> bool:
+def _await_published(url: str, node: NodeName, entry_id: bytes) -> bool:
     """Wait up to `PUBLISH_MAX_S` for the node to publish an entry; return whether it did."""
     from pledger.client.http_client import HttpClient
     from pledger.dossier.sources import HttpSource
 
     end_s = time.monotonic() + PUBLISH_MAX_S
-    with HttpClient(url) as client:
+    with HttpClient(url, node=node) as client:
         try:
             receipt = parse_proof(client.run(fetch_receipt(entry_id)))
         except ProblemAnswer as error:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -72,32 +72,44 @@ def watch(
     else:
         invitation = parse_invitation(text)
     run = partial(_run_round, folder, invitation, parse_networks(networks), 24 * silent_days)
-    found = run()
-    value = {
-        "entries": found.entries,
-        "nodes": sorted(found.answered),
-        "observations": [
-            {"weight": seen.weight, "code": seen.code, "text": translated(seen.text)}
-            for seen in found.observations
-        ],
-    }
-    output.show(value, *_lines(found, found.observations))
+    found = run(None)
     while pause_s is not None:
         time.sleep(pause_s)
-        reported, found = {seen for seen in found.observations if seen.weight != "news"}, run()
-        if unreported := [seen for seen in found.observations if seen not in reported]:
-            output.show({}, *_lines(found, unreported))
+        found = run(found)
     weights = {seen.weight for seen in found.observations}
     output.finish(
         output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
     )
 
 
-def _run_round(folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int) -> Round:
+def _run_round(
+    folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int, last: Round | None
+) -> Round:
+    """Check the ledger once, and print what the ``last`` round of this command has not printed."""
     connect = partial(_connect, invitation, networks)
-    with output.progress() as step:
+    with ExitStack() as progress:
+
+        def report(found: Round) -> None:
+            progress.close()  # the bars would capture the output
+            _show(found, last)
+
+        step = progress.enter_context(output.progress())
         monitor = Monitor(folder, invitation, connect, silent_hours=silent_hours, progress=step)
-        return monitor.run_round(int(now().timestamp()) // 3600, Random())
+        return monitor.run_round(int(now().timestamp()) // 3600, Random(), report)
+
+
+def _show(found: Round, last: Round | None) -> None:
+    shown = last.observations if last else []
+    new = [seen for seen in found.observations if seen.weight == "news" or seen not in shown]
+    value = {
+        "entries": found.entries,
+        "nodes": sorted(found.answered),
+        "observations": [
+            {"weight": seen.weight, "code": seen.code, "text": translated(seen.text)} for seen in new
+        ],
+    }
+    if new or last is None:
+        output.show(value, *_lines(found, new))
 
 
 @contextmanager

@@ -64,12 +64,14 @@ def wait(
     ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
     may also be the output file.
     """
+    node = None
     if url is None or ledger_id is None:
         workspace = open_workspace(home)
+        node = None if url else workspace.target().node
         url, ledger_id = url or workspace.target().url, ledger_id or workspace.ledger_id
     entry_id = _entry_id(entry, home)
     end = time.monotonic() + timeout_s
-    with HttpClient(url) as client:
+    with HttpClient(url, node=node) as client:
         rosters = read_checked_rosters(HttpSource(client), ledger_id)
         roster = rosters[-1]
         while True:

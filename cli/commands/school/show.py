@@ -273,10 +273,12 @@ def _log_cell(row: dict[str, Any], name: str) -> object:
 @contextlib.contextmanager
 def _connect(place: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tuple[Source, bytes]]:
     """Yield the files of a node or a dossier, and the ledger id. Both default to the workspace's values."""
+    node = None
     if place is None or ledger_id is None:
         target: Target = open_workspace(home).target()
+        node = None if place else target.node
         place, ledger_id = place or target.url, ledger_id or target.ledger_id
-    with open_source(place) as source:
+    with open_source(place, node) as source:
         yield source, ledger_id
 
 

@@ -28,7 +28,6 @@ from pledger.base.files import is_present
 from pledger.base.keyfile import read_passphrase
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say
-from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.store.encrypted import SealedStore
 from pledger.workspace.store.folder import KEY_FILE, WorkspaceFolder, open_workspace
@@ -133,12 +132,9 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
 
 def _fetch_own_status(workspace: WorkspaceFolder) -> NodeStatus:
     """Return the status of the workspace's node; raise `Unreachable` if another node answers there."""
-    settings = workspace.settings
-    with HttpClient(settings.url, LOOK_TIMEOUT_S) as client:
-        status = parse_status(client.run(fetch_json("/v1/status")))
-    if (status.ledger_id, status.agency) != (settings.ledger_id, settings.agency):
-        raise Unreachable("the node at {url} belongs to another agency or ledger", settings.url)
-    return status
+    target = workspace.target()
+    with HttpClient(target.url, LOOK_TIMEOUT_S, node=target.node) as client:
+        return parse_status(client.run(fetch_json("/v1/status")))
 
 
 def _outbox_section(workspace: WorkspaceFolder) -> Section:

@@ -50,7 +50,7 @@ Warn = Callable[[str], None]
 def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
     """Check the agency's log on its node with `checked_state`, keeping the bookmark in ``folder``; return the
     state."""
-    with HttpClient(target.url) as client:
+    with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
         return checked_state(source, rosters, target.agency, folder / BOOKMARK_FILE, progress, warn)

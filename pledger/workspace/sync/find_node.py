@@ -16,6 +16,7 @@ from ledger.origin import parse_origin
 from pledger.base.failures import contained
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import CancelSwitch
+from pledger.protocol.node_name import NodeName
 from pledger.workspace.store.database import read_note, reading, write_note, writing
 from pledger.workspace.store.folder import WorkspaceFolder
 from pledger.workspace.sync.places import Cards, parse_cards, read_cards
@@ -70,30 +71,32 @@ def find_moved_node(workspace: WorkspaceFolder, card: Card, cancel: CancelSwitch
     An address that was never on a card or roster was chosen by a person, and is kept as long as it works.
     """
     own, url = workspace.settings.agency, workspace.settings.url
-    if card.rank <= _known_rank(workspace) or _is_among(url, card.urls):
+    if card.rank <= _known_rank(workspace) or is_among(url, card.urls):
         return None
     kept = _kept_cards(workspace).get(own)
     signed = kept.urls if kept else [workspace.rosters()[-1].urls.get(own, "")]
-    return _find_on(card, workspace, cancel) if _is_among(url, signed) else None
+    return _find_on(card, workspace, cancel) if is_among(url, signed) else None
 
 
 def _find_on(card: Card, workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | None:
-    """Return the first new address on a card at which a node shows that card, or a newer one."""
+    """Return the first new address on a card at which the own node shows that card, or a newer one."""
     if card.rank < _known_rank(workspace):
         return None  # a stranger may own the old address by now
     for url in card.urls:
-        if not _is_among(url, [workspace.settings.url]):
-            shown = _own_card_at(url, workspace, cancel)
+        if not is_among(url, [workspace.settings.url]):
+            shown = _own_card_at(url, workspace, cancel, workspace.target().node)
             if shown is not None and shown.rank >= card.rank:
                 return url
     return None
 
 
-def _own_card_at(url: str, workspace: WorkspaceFolder, cancel: CancelSwitch) -> Card | None:
+def _own_card_at(
+    url: str, workspace: WorkspaceFolder, cancel: CancelSwitch, node: NodeName | None = None
+) -> Card | None:
     """Return the card of the workspace's agency that a node shows; None without a valid answer."""
     rosters = workspace.rosters()
     try:
-        with contained("peer"), HttpClient(url, ANSWER_S, cancel=cancel) as client:
+        with contained("peer"), HttpClient(url, ANSWER_S, node=node, cancel=cancel) as client:
             return client.run(read_cards(rosters, workspace.ledger_id)).newest.get(workspace.settings.agency)
     except LedgerError:
         return None  # the command reports that the own node is silent
@@ -114,7 +117,8 @@ def _known_rank(workspace: WorkspaceFolder) -> tuple[int, int]:
     return parse_origin(target.log.name).era, target.card
 
 
-def _is_among(url: str, urls: Iterable[str]) -> bool:
+def is_among(url: str, urls: Iterable[str]) -> bool:
+    """Return whether an address is one of ``urls``, with or without a final slash."""
     return any(url.rstrip("/") == other.rstrip("/") for other in urls)
 
 

@@ -39,6 +39,7 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.protocol.messages import ProblemAnswer, Procedure
+from pledger.protocol.node_name import NodeName, OtherNode
 from pledger.protocol.procedures import fetch_key_receipt
 from pledger.workspace.store.folder import (
     REQUEST_FILE,
@@ -51,6 +52,7 @@ from pledger.workspace.store.folder import (
     make_workspace,
 )
 from pledger.workspace.sync.checked_log import Warn, state_at_node
+from pledger.workspace.sync.find_node import is_among
 from pledger.workspace.sync.places import Cards, prove_place, read_cards, target_of
 from pledger.workspace.sync.public_log import ask_agency
 
@@ -84,6 +86,9 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
             agency,
         ).with_advice("node.not_ready")
     target = target_of(cards, agency, invitation.ledger_id, invitation.url)
+    owners = [name for name, card in cards.newest.items() if is_among(invitation.url, card.urls)]
+    if owners and agency not in owners:  # an invitation names no agency, but the signed cards do
+        raise OtherNode(invitation.url, expected=NodeName(owners[0], invitation.ledger_id), found=target.node)
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
 
 
@@ -93,7 +98,7 @@ def fetch_key_status(
     """Return whether the workspace's key is granted, revoked or unknown. Reads the log only if no receipt
     proves it."""
     key = workspace.public_key()
-    with HttpClient(node.target.url) as client:
+    with HttpClient(node.target.url, node=node.target.node) as client:
         if standing := client.run(_proven_status(key, node)):
             return standing
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
@@ -213,7 +218,7 @@ def ask_for_rights(
     settings = workspace.settings
     applicant = NewStaff(agency=settings.agency, unit=settings.unit, is_issuer=settings.is_issuer)
     request = current_request(workspace.home, applicant, workspace.rosters(), unlock, today)
-    with HttpClient(settings.url, cancel=cancel) as client:
+    with HttpClient(settings.url, node=workspace.target().node, cancel=cancel) as client:
         client.run(post_join_request(request))
     return request.check_code
 

@@ -34,7 +34,7 @@ def find_suspect_entries(
     """Read the public log at the agency's node; raise a `LedgerError` if that fails. Needs no secret."""
     start: Place | None = None
     end, count = Place(1, 0), 0
-    with HttpClient(target.url) as client:
+    with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
         for place, raw in read_log(source, target.ledger_id, rosters, target.agency, progress).leaves():

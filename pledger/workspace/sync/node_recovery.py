@@ -88,13 +88,15 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
         session.screen.tell(News(code="node.not_asked", detail=str(error)))
         return
     session.note_resent()
+    news = []
     if groups:
-        session.screen.tell(News(code="node.restored", found=day_of(report.day).isoformat()))
+        news.append(News(code="node.restored", found=day_of(report.day).isoformat()))
     if unrecorded:
         pupils = map(session.register.with_pupil, dict.fromkeys(unrecorded))
-        session.screen.tell(news_about("node.unrecorded", list(pupils)))
+        news.append(news_about("node.unrecorded", list(pupils)))
         UNRECORDED_PUPILS.put(session.store, {report.loss: tuple(dict.fromkeys(unrecorded))})
         UNRECORDED_ON.write(session.store, day_number(session.now().date()))
+    session.screen.tell(*news)
     fetch_losses(session)  # the office shows what the school still waits for
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import http.server
+import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -87,3 +89,16 @@ def test_an_invitation_is_not_taken_for_the_folder(tmp_path: Path, monkeypatch: 
     monkeypatch.chdir(tmp_path)
     invitation = invitation_to("https://node.example", [World(("sport",)).roster])
     assert "pledger watch FOLDER INVITATION" in say("watch", invitation, code=2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [(), ("--json",)])
+def test_news_that_could_not_be_written_comes_again(tmp_path: Path, options: tuple[str, ...]) -> None:
+    world = World(("sport",))
+    with served(world, tmp_path / "served") as invitation, Path("/dev/full").open("wb") as full:
+        words = ("watch", str(tmp_path / "watched"), str(invitation), *options)
+        say(*words, code=None)
+        work(world.logs["sport"])
+        folder_with(world.tree(), tmp_path / "served")
+        subprocess.run([sys.executable, "-m", "pledger", *words], stdout=full, check=False)
+    assert ["new entries: 1" in say(*words, code=None) for _ in range(2)] == [True, False]

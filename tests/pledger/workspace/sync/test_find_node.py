@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+import pledger
 from cli.office.web.jobs import Work
 from cli.office.web.sender import OutboxSender
 from cli.office.web.state import Office
@@ -14,8 +16,9 @@ from cli.terminal.options import now
 from pledger.client import http_exchange
 from pledger.protocol.messages import Request, Response, Unreachable
 from pledger.workspace.store.folder import save_settings
-from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, awards, grant
+from tests.support.agencies import Nodes, wait_for
+from tests.support.clerks import PASSPHRASE, Clerk, awards, grant
+from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import ask, founded
 from tests.support.ports import free_ports
 from tests.support.pupil_changes import at_work
@@ -110,3 +113,23 @@ def test_a_card_that_cannot_be_posted_at_once_changes_nothing(tmp_path: Path, wo
     root = directory / "keys" / "root.key"
     assert ask("agency", "card", *words, "--root-key", root, "--dir", directory, code=None)["exit_code"] < 3
     assert {path: path.read_bytes() for path in files} == files
+
+
+def test_news_is_kept_until_somebody_has_got_it(town: Town, clerk: Clerk) -> None:
+    """The terminal cannot print it, a program fails on it, and the office finds it in the background."""
+    move(town)
+    with (
+        pytest.raises(OSError, match="No space"),
+        Path("/dev/full").open("w", encoding="utf-8") as full,
+        contextlib.redirect_stderr(full),
+    ):
+        followed_url(clerk)
+    with pytest.raises(ZeroDivisionError):
+        pledger.Workspace(clerk.home, passphrase=PASSPHRASE, on_news=lambda news: 1 / 0).portfolio("7a-01")
+    assert ["now uses" in clerk.type("outbox", "send").stderr for _ in range(2)] == [True, False]
+    move(town)
+    with unlocked_office(clerk.home) as office:
+        wait_for(lambda: "now uses" in office.get("classes"))
+    with unlocked_office(clerk.home) as office:
+        assert "now uses" in office.get("classes")
+        assert "now uses" not in office.press("Mark as read")

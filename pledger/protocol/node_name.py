@@ -1,0 +1,100 @@
+"""Finds out whose node has answered, so that an answer never counts for the owner of the address alone.
+
+A node names itself in each answer::
+
+    Pledger-Agency: <agency> <ledger id, hex>
+
+Release 0.2.0 names itself only in its status, and a plain web server with a copy of the files not at all. The
+name is not signed. It exposes a wrongly forwarded port, but not a liar who controls the address.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from ledger.errors import Malformed
+from ledger.json_reader import parse_json
+from ledger.sentence import Sentence
+from pledger.protocol.environment import Exchange, drive
+from pledger.protocol.messages import (
+    JSON,
+    OtherAnswer,
+    Procedure,
+    Request,
+    Response,
+    Unreachable,
+    check_sender,
+)
+
+NAME_HEADER = "Pledger-Agency"
+_NAME = re.compile(r"([a-z0-9.-]{1,60}) ([0-9a-f]{64})")
+
+
+@dataclass(frozen=True, slots=True)
+class NodeName:
+    """The agency and the ledger to which a node belongs."""
+
+    agency: str
+    ledger_id: bytes
+
+    def __str__(self) -> str:
+        return f"{self.agency} {self.ledger_id.hex()}"
+
+
+class OtherNode(Unreachable):
+    """The node of another agency or ledger answers at an agency's address."""
+
+    def __init__(self, url: str, *, expected: NodeName, found: NodeName) -> None:
+        super().__init__(
+            "{url} should lead to the node of {expected}, but the node of {found} answers there",
+            url=url,
+            expected=expected.agency,
+            found=found.agency if found.ledger_id == expected.ledger_id else Sentence("another ledger"),
+        )
+
+
+class NameCheck:
+    """Refuses the answers of other nodes than the expected one."""
+
+    def __init__(self) -> None:
+        self._confirmed: set[tuple[str, NodeName]] = set()
+        """The addresses that have led to the right node since their last failure."""
+
+    async def exchange(self, send: Exchange, expected: NodeName, url: str, request: Request) -> Response:
+        """Send a request and return the response; raise `OtherNode` if another node has answered."""
+        try:
+            response = await send(url, request)
+            check_sender(url, request, response)
+            found = _name_in(response)
+            if found is None and (url, expected) not in self._confirmed:
+                found = await drive(send, url, fetch_name())
+            if found is not None and found != expected:
+                raise OtherNode(url, expected=expected, found=found)
+        except Unreachable:
+            self._confirmed.discard((url, expected))
+            raise
+        self._confirmed.add((url, expected))
+        return response
+
+
+def fetch_name() -> Procedure[NodeName | None]:
+    """Ask a node of any release for its name; return None if the server gives none."""
+    try:
+        response = yield Request(method="GET", path="/v1/status", media_type=JSON)
+        status = parse_json(response.body, "/v1/status")
+    except (OtherAnswer, Malformed):
+        return None  # a plain web server
+    match status:
+        case {"agency": str(agency), "ledger_id": str(ledger_id)}:
+            return _parse_name(f"{agency} {ledger_id}")
+    return _name_in(response)
+
+
+def _name_in(response: Response) -> NodeName | None:
+    return _parse_name(response.headers.get(NAME_HEADER, ""))
+
+
+def _parse_name(text: str) -> NodeName | None:
+    match = _NAME.fullmatch(text)
+    return NodeName(match[1], bytes.fromhex(match[2])) if match else None

@@ -1,0 +1,65 @@
+"""Keeps the news that arises only once, until it has reached a person or a program.
+
+The work behind such news, such as an erasure, must not wait for a reader. Names of pupils are not stored.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterable
+from dataclasses import replace
+
+from ledger.sentence import pack, unpack
+from pledger.news import News, NewsCode
+from pledger.workspace.store.encrypted import SealedStore, SealedTable
+from pledger.workspace.store.register import Register
+
+ARISES_ONCE: frozenset[NewsCode] = frozenset(
+    {
+        "colleagues.second_greeting",
+        "entry.dropped",
+        "entry.recorded",
+        "entry.refused",
+        "entry.withdrawn",
+        "erasure.destroyed",
+        "erasure.downloaded",
+        "erasure.hidden",
+        "erasure.requested",
+        "erasure.taken_back",
+        "family.declined",
+        "family.disputed",
+        "log.new_era",
+        "node.moved",
+        "node.restored",
+        "node.unrecorded",
+        "receipt.bodies_sent",
+        "receipt.contradicts",
+        "receipt.moved",
+        "receipt.refused",
+        "receipt.sent_again",
+        "recovery.unproven",
+    }
+)
+"""All other news is about a fault, and arises again while the fault lasts."""
+UNREAD = SealedTable("unread_news", str, News)
+"""The keys sort by age. They are never used twice, so that an old page cannot dismiss later news."""
+
+
+def keep_news(store: SealedStore, news: Iterable[News]) -> dict[str, News]:
+    """Store those of ``news`` that arise only once, and return the new rows."""
+    once = [replace(item, names=(), detail=pack(item.detail)) for item in news if item.code in ARISES_ONCE]
+    if not once:
+        return {}
+    last = int(max(UNREAD.read(store), default="0").partition("-")[0])
+    rows = {f"{number:09}-{secrets.token_hex(8)}": item for number, item in enumerate(once, last + 1)}
+    UNREAD.put(store, rows)
+    return rows
+
+
+def unread_news(store: SealedStore, register: Register) -> dict[str, News]:
+    """Return the stored news by key, the oldest first, with the pupils' present names."""
+    unread = {}
+    for key, item in sorted(UNREAD.read(store).items()):
+        names = tuple(pupil.name if pupil else "?" for pupil in map(register.pupils.get, item.pupils))
+        unread[key] = replace(item, names=names, detail=unpack(item.detail))
+    return unread
