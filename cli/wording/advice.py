@@ -244,7 +244,8 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     Unreachable: Advice(
         terminal=Sentence(
             "check that the node is running and its address is correct, then run the command again; nothing "
-            "that you signed is lost (see pledger outbox list)"
+            "that you signed is lost (see pledger outbox list). If the node has moved, staff type: pledger "
+            "join NEW_ADDRESS"
         ),
         page_todo=Sentence("Signed lists are kept, and will be sent when the server answers."),
     ),

@@ -22,7 +22,7 @@ from node.admin.renewal import stored_ending_warnings
 from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import system
-from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.files import PUBLIC_MODE, is_file, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
 from pledger.i18n import say, translated
@@ -54,8 +54,11 @@ def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
 def unlock_agency_root(
     directory: Path, root_key_file: Path | None, root_passphrase_file: Path | None
 ) -> RootKey:
-    """Return the root key in the file of ``--root-key``, or else the root key in the agency's directory."""
-    return unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
+    """Return the root key: from ``--root-key``, the agency's directory, or a file that a person names."""
+    stored = directory / ROOT_KEY_FILE
+    if root_key_file is None and not is_file(stored):
+        root_key_file = ask_root_key_file()
+    return unlock_root_key(root_key_file or stored, root_passphrase_file)
 
 
 def ask_root_key_file() -> Path | None:
