@@ -172,12 +172,13 @@ def write_stream(path: Path, *, mode: int = PRIVATE_MODE) -> Iterator[BinaryIO]:
 
 
 @contextlib.contextmanager
-def staged(folder: Path, name: str) -> Iterator[Path]:
+def staged(folder: Path, name: str, *, last: str = "") -> Iterator[Path]:
     """Yield an empty folder for new files; when the block ends, move them to the same places in ``folder``.
 
     The block writes the files, and opens them again. If the block raises, ``folder`` stays unchanged. The new
     folder is ``.NAME.new`` inside ``folder``, which may be a mount point. Leftovers of a killed process under
-    this ``name`` are deleted first, so only one process at a time may use a name.
+    this ``name`` are deleted first, so only one process at a time may use a name. The file ``last``
+    appears only when all others are safe on disk.
     """
     stage, is_new = folder / f".{name}.new", not is_present(folder)
     make_folder(folder, mode=0o700)
@@ -187,7 +188,9 @@ def staged(folder: Path, name: str) -> Iterator[Path]:
         make_folder(stage, mode=0o700)
         yield stage
         files = [path for path in sorted(stage.rglob("*")) if is_file(path)]
-        move_files({path: folder / path.relative_to(stage) for path in files})
+        move_files({path: folder / path.relative_to(stage) for path in files if path != stage / last})
+        if last:
+            move_files({stage / last: folder / last})
     finally:
         shutil.rmtree(stage, ignore_errors=True)
         if is_new:
