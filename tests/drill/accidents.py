@@ -1,0 +1,192 @@
+"""The steps of a sequence: accidents, the work between them, and the remedy."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from contextlib import suppress
+
+from tests.drill.operators import Interrupted, Operators
+from tests.drill.region import Region, accepted_marks, send_to
+from tests.drill.server import Server
+
+
+class Drill:
+    """Each public method is a step. An accident that needs a working node first waits for the remedy."""
+
+    def __init__(self, region: Region) -> None:
+        self.region = region
+        self.operators = Operators(region)
+        self.district = region.district
+        self.unmended = list[str]()
+        """The accidents since all was last well."""
+        self.commands = dict[tuple[str, ...], int]()
+        """How many commands the operators have typed, by the accidents that they had to mend together."""
+
+    # The remedy
+
+    def remedy(self, commands_max: int | None = None) -> None:
+        """Follow the advice to its end, or only for so many commands."""
+        with suppress(Interrupted):
+            self.operators.mend(commands_max)
+            self.commands[tuple(self.unmended)] = len(self.operators.typed)
+            self.operators.typed.clear()
+            self.unmended.clear()
+            self.district.remove_fuses()
+
+    # Work, which may fail while an accident is not mended
+
+    def marks(self) -> None:
+        self.region.record(self.region.clerks[-1])
+        self.region.pause(1)
+
+    def new_clerk(self) -> None:
+        if self.district.is_running:
+            self.region.hire()
+        self.marks()
+
+    def backup(self) -> None:
+        if self.district.back_up().code == 0:
+            self.region.backed_up |= self.region.at_node
+
+    def reboot(self) -> None:
+        self.district.power_off()
+        self.district.systemctl("start")
+
+    # Accidents
+
+    def dead_disk(self) -> None:
+        _lose_disk(self.district)
+        self.region.at_node.clear()
+
+    def partners_dead_disk(self) -> None:
+        _lose_disk(self.region.servers[1])
+
+    def lost_databases(self) -> None:
+        """The node goes on running, with files that no longer have a name."""
+        with self.district.frozen():
+            shutil.rmtree(self.district.directory / "data", ignore_errors=True)
+        self.region.at_node.clear()
+
+    def lost_databases_and_boot(self) -> None:
+        self.lost_databases()
+        self.reboot()
+
+    def snapshot_put_back(self) -> None:
+        self.dead_disk()
+        shutil.copytree(self.region.folder / "snapshot", self.district.directory.parent, dirs_exist_ok=True)
+        self.region.was_rolled_back = True
+
+    def snapshot_put_back_and_boot(self) -> None:
+        self.snapshot_put_back()
+        self.reboot()
+
+    def backup_cut_short(self) -> None:
+        """Half of the last night's backup is missing, and that shows when the disk dies."""
+        if self.district.back_up().code == 0:
+            newest = max(self.district.backups.glob("*.backup"))
+            os.truncate(newest, newest.stat().st_size // 2)
+        self.dead_disk()
+
+    def lost_answer(self) -> None:
+        self.district.web.loses_answers = True
+        self.marks()
+        self.district.web.loses_answers = False
+
+    def lost_laptop(self) -> None:
+        """A new clerk records marks, and her outbox is destroyed. Only so can a record be lost for good."""
+        self._need_health()
+        self.new_clerk()
+        self.region.wait_for_rest()
+        clerk = self.region.clerks.pop()
+        self.region.at_node |= accepted_marks(clerk)
+        [entry] = clerk.entries()
+        self.region.orphans |= dict.fromkeys(accepted_marks(clerk), entry.submission.entry.header.entry_id)
+        shutil.rmtree(clerk.home)
+
+    def new_address(self) -> None:
+        """The old address is dead, and the operator wants to sign the new one."""
+        self.district.web.move()
+        card = f"agency card --url {self.district.web.url} --root-key {self.district.root_key}"
+        self.operators.intend(card, insists=False)
+
+    def address_in_settings(self) -> None:
+        _move(self.district)
+
+    def all_addresses(self) -> None:
+        _move(*self.region.servers)
+
+    def expired_certificate(self) -> None:
+        self.district.web.install_certificate(days_left=-1)
+
+    def partner_vanishes(self) -> None:
+        partner = self.region.servers.pop()
+        partner.power_off()
+        partner.web.close()
+        self.region.gone.append(partner.agency)
+
+    def two_copies(self) -> None:
+        """A clone is started first, so that both may record. For a while one clerk reaches the clone."""
+        self._need_health()
+        region = self.region
+        self.district.systemctl("stop")
+        clone = region.copy_district("clone")
+        region.copies.append(clone)
+        clone.systemctl("start")
+        send_to(region.clerks[1], clone.local_url)
+        region.record(region.clerks[1])
+        send_to(region.clerks[1], self.district.web.url)
+        self.district.systemctl("start")
+        region.record(region.clerks[0])
+
+    def restore_beside(self) -> None:
+        """Somebody takes the running node for dead, and restores it on a second machine."""
+        if set(self.unmended) - {"expired_certificate", "lost_answer", "partner_vanishes"}:
+            self.remedy()
+        twin = self.region.copy_district("twin")
+        assert twin.back_up().code == 0  # for the settings in it: two machines share no port
+        _lose_disk(twin)
+        backup = max(twin.backups.glob("*.backup"))
+        screen = twin.type(f"pledger node restore {backup} --keys {twin.key_copy} --dir {twin.directory}")
+        assert screen.code and not twin.directory.exists(), "a node was restored beside the running one"
+
+    def agency_leaves(self) -> None:
+        self._need_health()
+        self.region.has_left = True
+        self.operators.type(self.district, ["pledger roster leave"])
+        self.region.wait_for_rest()
+
+    def stolen_folder(self) -> None:
+        """A thief has the folder and its passphrase. He admits himself and records, before anybody knows."""
+        self._need_health()
+        region = self.region
+        region.loot.append(region.copy_district("loot"))
+        region.thieves.append(region.new_computer("thief"))
+        assert region.admit(region.thieves[-1], region.loot[-1]) and region.record(region.thieves[-1])
+        self.operators.intend("repair --reason key_stolen", insists=True)
+
+    def killed_command(self, operations: int) -> None:
+        self.district.light_fuse("command", operations)
+
+    def killed_node(self, operations: int) -> None:
+        self.district.light_fuse("node", operations)
+
+    def _need_health(self) -> None:
+        if self.unmended:
+            self.remedy()
+
+
+def _lose_disk(server: Server) -> None:
+    server.power_off()
+    shutil.rmtree(server.directory, ignore_errors=True)
+
+
+def _move(*servers: Server) -> None:
+    """Carry machines to new addresses. Their operators write these into node.toml, and sign nothing."""
+    for server in servers:
+        server.systemctl("stop")
+        server.web.move()
+    for server in servers:
+        if (server.directory / "node.toml").exists():
+            server.configure(url=server.web.url)
+        server.systemctl("start")

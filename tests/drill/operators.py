@@ -1,0 +1,354 @@
+"""The agencies' operators and the clerks, who do what is printed and nothing else.
+
+They are not told which accident has happened. They know only what a person would: that there was a theft, who
+works here, that a partner is gone for good, the agencies' present addresses, which copy is to stay, that a
+snapshot was put back, and their passphrases.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import time
+import tomllib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
+from pledger.base.keyfile import RECOVERY, read_public_keys
+from tests.drill.advice import Advice, Instruction, read_screen
+from tests.drill.program import NEW_PASSPHRASE
+from tests.drill.region import INTERVAL_S, Region
+from tests.drill.server import KILLED, Server
+from tests.support.agencies import PASSPHRASE
+from tests.support.clerks import Clerk
+
+PATIENCE_S = 130
+"""How long people wait without new advice. Nodes pause for up to 90 s before they ask a silent node again."""
+SETTLE_S = 10
+"""How long a person lets busy nodes work before the next command."""
+ADVICE_MAX = 40
+LASTING = "the backups are not safe"
+"""The only finding that may stay, because the drill's backups lie on the node's own disk."""
+AFTER_THEFT = re.compile("--suspect-from|agency passphrase")
+"""The commands in the list after a theft. A person ticks these off, and so types them until they succeed."""
+ALWAYS = (
+    "the folder is lost|address no longer works|older backup was restored|if it does|if they all match"
+    "|has granted your key again|once you have rights|if nothing changes|to apply it|to invalidate them"
+    "|to send|to end this alarm"
+)
+"""Conditions that hold whenever the drill meets them."""
+NEVER = (
+    "abandon the vote|to stay|for a |to delete|something else|must stay off|leaves willingly|to list all"
+    "|to restore a lost|to bring back|you have none elsewhere|^or |^after fixing|^ask the registrar"
+)
+"""Conditions that never hold, and short hints for which a later line or the doctor has the whole advice."""
+FOR_STAFF = re.compile(r"pledger (?:outbox|join) ")
+
+
+class Interrupted(Exception):
+    """The next accident strikes before the remedy is complete."""
+
+
+@dataclass
+class Operators:
+    """Follows printed advice, and keeps account of commands and decisions."""
+
+    region: Region
+    intentions: dict[str, bool] = field(default_factory=dict)
+    """What the district's operator types unasked, from the manual, and whether again until it succeeds."""
+    typed: list[str] = field(default_factory=list)
+    """The operators' commands and edits since all was last well, without the doctor."""
+    decisions: set[str] = field(default_factory=set)
+    _commands_max: int | None = None
+    _followed: dict[object, int] = field(default_factory=dict)
+    """For each piece of advice: how many different pieces had been followed when it was last done."""
+    _findings: dict[Server, list[Advice]] = field(default_factory=dict)
+    _kills: int = 0
+
+    def intend(self, words: str, *, insists: bool) -> None:
+        self.intentions[f"pledger {words}"] = insists
+
+    def mend(self, commands_max: int | None = None) -> None:
+        """Follow advice until the doctors find nothing and the clerks can work, or raise `Interrupted`."""
+        self._commands_max = None if commands_max is None else len(self.typed) + commands_max
+        try:
+            self._follow_all()
+        finally:
+            self._commands_max = None
+
+    def _follow_all(self) -> None:
+        self._followed.clear()
+        self._findings.clear()
+        has_worked = False
+        idle_s = 0.0
+        while True:
+            self._settle()
+            if self._follow_intention() or any(map(self._follow_doctor, self.region.machines)):
+                has_worked = False
+                idle_s = 0
+            elif not has_worked and not self._findings[self.region.district]:
+                has_worked = not self._follow_clerks_screens()
+            elif troubles := list(self._troubles()):
+                assert idle_s < PATIENCE_S, f"no new advice, but {troubles[0]}"
+                idle_s += self._wait_for_change(2 + idle_s)
+            else:
+                return
+
+    def _troubles(self) -> Iterator[str]:
+        for server in self.region.machines:
+            yield from (f"{server.agency}: {advice.problem}" for advice in self._findings[server])
+        yield from self.region.unrest()
+        yield from (f"this has not succeeded: {command}" for command in self.intentions)
+
+    def _look(self) -> list[object]:
+        return [server.status() for server in self.region.machines]
+
+    def _settle(self) -> None:
+        """Be no quicker than a person: let the nodes finish what they are doing."""
+        end_s = time.monotonic() + SETTLE_S
+        while time.monotonic() < end_s:
+            before = self._look()
+            self.region.pause(1 + INTERVAL_S)
+            if self._look() == before:
+                return
+
+    def _wait_for_change(self, seconds_max: float) -> float:
+        before = self._look()
+        seconds = 1
+        while seconds < min(seconds_max, 30) and self._look() == before:
+            self.region.pause(1)
+            seconds += 1
+        return seconds
+
+    def _follow_intention(self) -> bool:
+        for command, insists in list(self.intentions.items()):
+            if not insists:
+                del self.intentions[command]
+            if self.follow(self.region.district, Advice(command)):
+                return True
+        return False
+
+    def _follow_doctor(self, server: Server) -> bool:
+        screen = read_screen(server.doctor().text)
+        advices = [advice for advice in screen if not advice.problem.startswith(LASTING)]
+        findings = [advice for advice in advices if advice.problem]
+        if findings != self._findings.get(server, []):
+            lines = (f"- {advice.problem}\n  {advice.text}" for advice in findings)
+            self.region.note("\n".join([f"[{server.name}]$ pledger node doctor", *lines]))
+        self._findings[server] = findings
+        return any(self.follow(server, advice) for advice in advices)
+
+    def _follow_clerks_screens(self) -> bool:
+        """Let the clerks do a day's work; return whether that has led to new advice."""
+        region = self.region
+        for clerk in region.clerks:
+            screen = region.clerk_types(clerk, "portfolio", "7b-01")
+            if any(self.follow(region.district, advice, clerk) for advice in read_screen(screen.text)):
+                return True
+        if region.gone and not region.has_left:  # or nobody would notice in the drill's few seconds
+            region.record(region.clerks[0])
+        return False
+
+    def follow(self, server: Server, advice: Advice, reader: Clerk | None = None) -> bool:
+        """Do what applies of a piece of advice; return whether anything was done.
+
+        The same advice is followed again only after a kill, or after advice that was new.
+        """
+        if self._kills != (kills := sum(machine.kills for machine in self.region.servers)):
+            self._kills = kills
+            self._followed.clear()
+        gist = (server, reader and reader.name, advice.gist)
+        if self._followed.get(gist) == len(self._followed):
+            return False
+        instructions = [found for found in advice.instructions() if self._applies(server, found, advice)]
+        if not instructions:
+            return False
+        assert len(self._followed) < ADVICE_MAX, "the advice does not end"
+        self._followed[gist] = len({*self._followed, gist})
+        for instruction in instructions:
+            self._carry_out(server, instruction, advice, reader)
+        self._followed[gist] = len({*self._followed, gist})
+        return True
+
+    def _applies(self, server: Server, instruction: Instruction, advice: Advice) -> bool:
+        if "draft ..." in advice.text and not self._last("pledger roster draft"):
+            return False  # the next line has the whole command
+        if "--suspect-from" in advice.text:
+            self.decisions.add("which grants the registrar did not make")
+            return bool(self._unwanted_keys(advice))
+        if "Ask its holder" in instruction.lead_in and self._unwanted_keys(advice):
+            return False
+        if not all(self._is_true(condition, server, advice) for condition in instruction.conditions):
+            return False
+        self.decisions.update(found for found in instruction.conditions if found.startswith("if "))
+        return True
+
+    def _is_true(self, condition: str, server: Server, advice: Advice) -> bool:
+        """Decide what the text leaves to a person."""
+        region = self.region
+        answers = {
+            ALWAYS: lambda: True,
+            NEVER: lambda: False,
+            "node.toml is right": lambda: f"node.toml is {server.web.url}" in advice.problem,
+            "the card is right": lambda: advice.problem.endswith(server.web.url),
+            "no longer has the computer": lambda: region.orphans or region.thieves,
+            "was rolled back": lambda: region.was_rolled_back,
+            "if it was not": lambda: not region.was_rolled_back,
+            "being restored too": lambda: not any(other.is_running for other in region.servers),
+            "passphrase was changed": lambda: region.loot,
+            "were stolen": lambda: region.loot,
+            "nobody should use the key": lambda: self._unwanted_keys(advice),
+            "this is the newest copy": lambda: server in region.servers,
+            "an agency is gone for good": lambda: self._gone(server),
+            "their addresses have changed": lambda: self._unlisted_addresses(server),
+            "the address has changed|the node has moved": lambda: server.web.has_moved,
+            "computer and its backups are gone": lambda: self._unwanted_keys(advice),
+            "staff have uploaded": lambda: len(self._findings[server]) == 1,
+        }
+        for pattern, answer in answers.items():
+            if re.search(pattern, condition):
+                return bool(answer())
+        raise AssertionError(f"the operator cannot decide: {condition}")
+
+    def _gone(self, server: Server) -> list[str]:
+        newest = max((server.directory / "roster").glob("*.json"))
+        members = {agency["id"] for agency in json.loads(newest.read_text())["agencies"]}
+        return [name for name in self.region.gone if name in members]
+
+    def _unlisted_addresses(self, server: Server) -> dict[str, list[str]]:
+        settings = (server.directory / "node.toml").read_text()
+        moved = (other for other in self.region.servers if other.web.has_moved and other.web != server.web)
+        return {other.agency: [other.web.url] for other in moved if other.web.url not in settings}
+
+    def _unwanted_keys(self, advice: Advice) -> list[str]:
+        """Return the keys in the text that no present member of staff holds."""
+        staff = {clerk.key for clerk in self.region.clerks}
+        return sorted(set(re.findall(r"\b[0-9a-f]{64}\b", f"{advice.problem} {advice.text}")) - staff)
+
+    def _carry_out(
+        self, server: Server, instruction: Instruction, advice: Advice, reader: Clerk | None
+    ) -> None:
+        if instruction.commands and FOR_STAFF.match(instruction.commands[0]):
+            if server.agency == "district":
+                for clerk in [reader] if reader else self.region.clerks:
+                    self._clerk_types(clerk, self._filled(instruction.commands[0], server, advice))
+            return
+        if reader and "public key" in instruction.words:
+            self._count("pledger staff grant")
+            self.region.admit(reader, server)
+            return
+        for place in self._places(server, instruction, advice):
+            if instruction.words:
+                self._do_in_words(place, instruction.words, advice)
+            else:
+                self.type(place, [self._filled(command, place, advice) for command in instruction.commands])
+
+    def _places(self, server: Server, instruction: Instruction, advice: Advice) -> list[Server]:
+        """Return the machines of those whom an instruction addresses."""
+        if "operators of these agencies" in instruction.lead_in:
+            return [other for other in self.region.servers if other.agency in advice.problem]
+        if "each signer" in instruction.lead_in:
+            return self.region.members
+        if "holder of the recovery key" in instruction.lead_in:
+            return self.region.members[:1]
+        if "keep the other copy" in instruction.lead_in:
+            self.decisions.add("which copy to keep")
+        return [server]
+
+    def _filled(self, command: str, server: Server, advice: Advice) -> str:
+        """Replace the placeholders of a command."""
+        values = {
+            "ROOT_KEY": server.root_key,
+            "NEW_ADDRESS": server.web.url,
+            "--leave AGENCY": f"--leave {''.join(self.region.gone[-1:])}",
+            "--dir AGENCY": f"--dir {server.directory}",
+            "RECOVERY_KEY": "recovery.key",
+            "-o FILE": "-o recovery.key",
+            "pledger roster draft ...": self._last("pledger roster draft"),
+            "--recovery-key KEY": f"--recovery-key {self._recovery_key()}",
+            "AGENCY": server.agency,
+            "ROLE": "clerk",
+            "SCHOOL": "school-1",
+            "TITLE": "Oakfield",
+            "revoke KEY": f"revoke {''.join(self._unwanted_keys(advice)[:1])}",
+        }
+        for name, value in values.items():
+            command = command.replace(name, str(value))
+        return command
+
+    def _last(self, beginning: str) -> str:
+        return next((command for command in reversed(self.typed) if command.startswith(beginning)), "")
+
+    def _recovery_key(self) -> str:
+        path = self.region.folder / "recovery.key"
+        return read_public_keys(path).keys[RECOVERY].hex() if path.exists() else ""
+
+    def _do_in_words(self, server: Server, words: str, advice: Advice) -> None:
+        if verb := re.match("restart|start", words):
+            self.type(server, [f"systemctl {verb[0]} pledger@{server.agency}"])
+        elif "newest good backup" in words:
+            good = advice.text.split()[-1]
+            self.type(server, [re.sub(r"\S+\.backup", good, self._last("pledger node restore"))])
+        elif "backup" in words:
+            self.type(server, [f"systemctl start pledger-backup@{server.agency}"])
+        elif "certificate" in words:
+            self.type(server, ["certbot renew", self.typed[-1]])
+        elif "passphrase" in words:
+            self._count("edit the passphrase file")
+            [other] = {PASSPHRASE, NEW_PASSPHRASE} - {read_stored_passphrase(server.directory)}
+            store_passphrase(server.directory, other)
+            if "try again" in advice.text:
+                self.type(server, [self._last("pledger")])
+        elif "list of slips" in words:
+            self.region.confirm_slips()
+        elif "its address" in words:
+            self._count("edit node.toml")
+            server.configure(url=server.web.url)
+        elif "archive" in words:
+            self._count("edit node.toml")
+            server.configure(archive=True)
+        elif "this line" in words:
+            self._count("edit node.toml")
+            server.configure(**tomllib.loads(advice.text.rpartition(": ")[2]))
+        elif "[peers]" in words:
+            self._count("edit node.toml")
+            server.configure(peers=self._unlisted_addresses(server))
+        else:
+            self._count("edit node.toml")
+            self.decisions.add("which agency cosigns first")
+            server.configure(cosign_first=re.findall(r'cosign_first = \["(.*?)"', advice.problem))
+
+    def type(self, server: Server, commands: Sequence[str]) -> str:
+        """Type commands until one fails, and follow what they print; return that text."""
+        printed = ""
+        for command in commands:
+            self._count(command)
+            if AFTER_THEFT.search(command):
+                self.intentions[command] = True
+            screen = server.type(command)
+            if screen.code == KILLED:
+                return ""
+            printed += screen.text
+            if screen.code:
+                break
+        for advice in read_screen(printed):
+            if screen.code or not advice.text.endswith(tuple(commands)):
+                self.follow(server, advice)
+        if not screen.code:
+            self.intentions.pop(command, None)
+        return printed
+
+    def _clerk_types(self, clerk: Clerk, command: str) -> None:
+        if not self.region.district.status().get("is_sequencing"):
+            self._settle()
+        screen = self.region.clerk_types(clerk, *shlex.split(command)[1:])
+        for advice in read_screen(screen.text):
+            if "again later" not in advice.text:
+                self.follow(self.region.district, advice, clerk)
+
+    def _count(self, command: str) -> None:
+        if len(self.typed) == self._commands_max:
+            raise Interrupted
+        self.typed.append(command)

@@ -1,0 +1,238 @@
+"""The agencies' servers and the district's clerks, and the truth about what has happened to them."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import count
+from pathlib import Path
+from unittest.mock import patch
+
+import trustme
+
+from node.admin import install
+from node.directory.stored_passphrase import store_passphrase
+from pledger.workspace.store.folder import save_settings
+from pledger.workspace.sync.node_recovery import ask_slips, confirm_slips
+from tests.drill.program import Screen, trust_authority
+from tests.drill.server import Server
+from tests.drill.web_server import HOST, WebServer
+from tests.support.agencies import DEADLINE_S, PASSPHRASE, Agency, _write_directory, wait_for
+from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, clerk_of, give_names, other_marks
+from tests.support.memory_ledger import World
+from tests.support.operator_commands import write_secret
+from tests.support.ports import free_ports
+from tests.support.pupil_changes import at_work
+from tests.support.staff_workspace import UNIT
+
+NAMES = ("district", "sport", "centre", "exams")
+RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --from 2024-01-01 --until 2099-01-01"
+INTERVAL_S = 0.5
+"""How often the nodes publish and pull, and how often the drill looks at them."""
+
+
+@dataclass
+class _Proxied(Agency):
+    web: WebServer | None = None
+
+    @property
+    def url(self) -> str:
+        assert self.web is not None
+        return self.web.url
+
+
+class Region(ExitStack):
+    """A ledger at work. All its processes end with the ``with`` block."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__()
+        self.folder = folder
+        self.transcript = list[str]()
+        self.servers = list[Server]()
+        """The agencies' own servers, without those that are gone for good. The district's is the first."""
+        self.copies = list[Server]()
+        self.gone = list[str]()
+        self.clerks = list[Clerk]()
+        self.accepted = set[str]()
+        """The hashes of the marks for which a clerk has had a receipt."""
+        self.orphans = dict[str, bytes]()
+        """The accepted marks that are in no outbox, each with the id of its entry."""
+        self.at_node = set[str]()
+        """The orphans in the district's database."""
+        self.backed_up = set[str]()
+        """The orphans in a good backup."""
+        self.loot = list[Server]()
+        """The thieves' copies of the district's server."""
+        self.thieves = list[Clerk]()
+        self.has_left = False
+        self.was_rolled_back = False
+        self.numbers = count()
+        self._began_s = time.monotonic()
+
+    @property
+    def district(self) -> Server:
+        return self.servers[0]
+
+    @property
+    def machines(self) -> list[Server]:
+        return [server for server in (*self.servers, *self.copies) if server.is_enabled]
+
+    @property
+    def members(self) -> list[Server]:
+        return self.servers[1:] if self.has_left else self.servers
+
+    def note(self, text: str) -> None:
+        for line in text.replace(str(self.folder), "").splitlines():
+            self.transcript.append(f"{time.monotonic() - self._began_s:5.1f} {line}")
+
+    def found(self, agencies: int, *, has_tls: bool = False, has_fresh_processes: bool = False) -> None:
+        """Start the nodes, and give the district two clerks, a class with marks, a backup and a snapshot."""
+        authority = self._new_authority() if has_tls else None
+        for name, port in zip(NAMES, free_ports(agencies), strict=False):
+            server = Server(
+                agency=name,
+                root=self.folder / name,
+                port=port,
+                web=WebServer(port, authority if name == "district" else None),
+                root_key=self.folder / f"{name}.key",
+                note=self.note,
+                has_fresh_processes=has_fresh_processes,
+            )
+            self.callback(server.web.close)
+            self.callback(server.power_off)
+            self.servers.append(server)
+        urls = {server.agency: server.web.url for server in self.servers}
+        self.world = World(urls, opened=False, urls=urls)
+        if self.world.roster.recovery_key:
+            write_secret(self.folder / "recovery.key", "recovery", "recovery")
+        for server in self.servers:
+            self._install(server)
+            server.systemctl("start")
+        shutil.copytree(self.district.directory / "roster", self.folder / "founded" / "roster")
+        wait_for(lambda: self.district.status()["is_sequencing"], "the district's first entry")
+        first = self.hire()
+        self.clerk_types(first, "import", first.file("class.csv", ROSTER), *NOTICE, "--yes")
+        assert self.record(self.hire())
+        self.wait_for_rest()
+        for server in self.servers[:2]:
+            assert server.back_up().code == 0
+        with self.district.frozen():
+            shutil.copytree(self.district.directory.parent, self.folder / "snapshot")
+        self.transcript.clear()
+
+    def _new_authority(self) -> trustme.CA:
+        authority = trustme.CA()
+        authority.cert_pem.write_to_path(self.folder / "authority.pem")
+        self.enter_context(patch.dict(os.environ, SSL_CERT_FILE=str(self.folder / "authority.pem")))
+        trust_authority()
+        return authority
+
+    def _agency(self, server: Server) -> Agency:
+        return _Proxied(self.world, server.agency, server.directory, server.port, web=server.web)
+
+    def _install(self, server: Server) -> None:
+        for folder in (server.root / install.UNITS, server.backups):
+            folder.mkdir(parents=True)
+        (server.root / install.UNITS / "pledger@.service").touch()
+        _write_directory(self._agency(server), [], {})
+        server.configure(proxies=[HOST], publish_interval_s=INTERVAL_S, pull_interval_s=INTERVAL_S)
+        store_passphrase(server.directory, PASSPHRASE)
+        write_secret(server.root_key, f"{server.agency} root", "root")
+        write_secret(server.directory / "keys" / "registrar.key", f"{server.agency} registrar", "registrar")
+
+    def copy_district(self, name: str) -> Server:
+        copy = self.district.copy(f"{name}{next(self.numbers)}")
+        self.callback(copy.power_off)
+        return copy
+
+    def new_computer(self, name: str) -> Clerk:
+        """Return a workspace with a new key, and with the pupils' names."""
+        name = f"{name}{next(self.numbers)}"
+        founded = replace(self._agency(self.district), directory=self.folder / "founded")
+        clerk = clerk_of(founded, self.folder / name, name)
+        if self.clerks:
+            give_names(self.clerks[0], clerk)
+        return clerk
+
+    def admit(self, clerk: Clerk, at: Server) -> bool:
+        """Grant rights with the registrar's key of a server; return whether the district's node accepts."""
+        node = "" if at is self.district else f" --node {self.district.web.url}"
+        return (
+            at.type(f"pledger staff grant {clerk.key} {RIGHTS} --agency-dir {at.directory}{node}").code == 0
+        )
+
+    def hire(self) -> Clerk:
+        clerk = self.new_computer("clerk")
+        if self.admit(clerk, self.district):
+            self.clerks.append(clerk)
+        return clerk
+
+    def clerk_types(self, clerk: Clerk, *words: str | Path) -> Screen:
+        done = clerk.type(*words, code=None)
+        self.note(f"[{clerk.name}]$ pledger {' '.join(map(str, words))}")
+        self.note(
+            re.sub(r"(?s)To record:.*  Mark: .*?\n|period  .*?\n(?=[^─0-9 ]|$)", "", done.output)
+        )  # tables
+        return Screen(done.output, done.exit_code)
+
+    def record(self, clerk: Clerk) -> bool:
+        """Let somebody sign two new marks; return whether the node accepts them."""
+        marks = clerk.file("marks.csv", other_marks(RESULTS, next(self.numbers)))
+        screen = self.clerk_types(clerk, "import", marks, "--yes")
+        if clerk in self.clerks:
+            self.accepted |= accepted_marks(clerk)
+        return screen.code == 0
+
+    def confirm_slips(self) -> None:
+        """Let two clerks press the office's button that confirms the list of slips."""
+        for clerk in self.clerks[:2]:
+            if not self.district.status().get("condition", {}).get("schools_waiting"):
+                return  # the office no longer shows the button
+            self.note(f"[{clerk.name}] confirms the list of slips")
+            with at_work(clerk) as session:
+                slips = session.ask(partial(ask_slips, UNIT))
+                session.ask(partial(confirm_slips, UNIT, slips))
+
+    def unrest(self) -> Iterator[str]:
+        """Yield what keeps the agencies from recording, and from holding the same certified logs."""
+        statuses = {server.name: server.status() for server in self.members}
+        for name, status in statuses.items():
+            if not status.get("is_sequencing"):
+                yield f"{name} does not record: {status.get('waiting')}"
+                continue
+            is_witnessed = len(statuses) > 1 or status["lagging"]
+            for other, shown in statuses.items():
+                copy = next((log for log in shown.get("logs", ()) if log["origin"] == status["origin"]), None)
+                if copy is None or copy["root"] != status["root"]:
+                    yield f"{other} lacks entries of {name}"
+                elif is_witnessed and copy["certified_size"] < copy["size"]:
+                    yield f"{other} shows the log of {name} as not certified"
+
+    def pause(self, seconds: float = INTERVAL_S) -> None:
+        time.sleep(seconds)
+        for server in self.machines:
+            server.supervise()
+
+    def wait_for_rest(self) -> None:
+        end_s = time.monotonic() + DEADLINE_S
+        self.pause(2 * INTERVAL_S)
+        while unrest := list(self.unrest()):
+            assert time.monotonic() < end_s, unrest[0]
+            self.pause(2 * INTERVAL_S)
+
+
+def accepted_marks(clerk: Clerk) -> set[str]:
+    records = (record for entry in clerk.entries() if entry.state == "accepted" for record in entry.records)
+    return {record.hash.hex() for record in records if record.kind == "subject_result"}
+
+
+def send_to(clerk: Clerk, url: str) -> None:
+    """Let a clerk's computer find another machine at the node's address, as a changed name server would."""
+    workspace = clerk.workspace
+    save_settings(replace(workspace, settings=replace(workspace.settings, url=url)))

@@ -1,0 +1,116 @@
+"""Draws sequences from seeds, and plays them. As text, a sequence is "3 marks dead_disk remedy:2 reboot"."""
+
+from __future__ import annotations
+
+import tempfile
+import traceback
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+from tests.drill.accidents import Drill
+from tests.drill.oracle import check_end
+from tests.drill.region import Region
+
+WORK = ("marks", "new_clerk", "backup", "reboot")
+RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cut_short")
+SIGNINGS = (
+    "snapshot_put_back",
+    "snapshot_put_back_and_boot",
+    "two_copies",
+    "stolen_folder",
+    "new_address",
+    "address_in_settings",
+    "all_addresses",
+)
+KILLS = ("killed_command", "killed_node")
+OF_PARTNERS = ("partner_vanishes", "agency_leaves", "partners_dead_disk")
+ACCIDENTS = (
+    *RESTORES,
+    *SIGNINGS,
+    *KILLS,
+    *OF_PARTNERS,
+    "lost_answer",
+    "lost_laptop",
+    "expired_certificate",
+    "restore_beside",
+)
+RESTORE_OPERATIONS = 50
+SIGNING_OPERATIONS = 6
+"""About how many file operations a restore or the cure of a theft takes, and how many a repair."""
+
+
+def draw_sequence(seed: int) -> str:
+    """Return the number of agencies, and two or three accidents with work and remedies between them."""
+    random = Random(seed)
+    agencies = random.randint(1, 4)
+    accidents = list[str]()
+    steps = list[str]()
+    for _ in range(random.randint(2, 3)):
+        accident = random.choice(_possible(agencies, accidents))
+        if accident in KILLS:
+            is_long = accident == "killed_command" and accidents[-1] in (*RESTORES, "stolen_folder")
+            operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
+            steps.append(f"{accident}:{random.randrange(operations)}")
+        else:
+            if accidents:
+                steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
+            steps += [*random.sample(WORK, random.randint(0, 2)), accident]
+        accidents.append(accident)
+    return " ".join([str(agencies), *steps])
+
+
+def _possible(agencies: int, before: Sequence[str]) -> list[str]:
+    """Return the accidents that can come next. A kill needs a remedy to strike, and is then likely."""
+    impossible = set(KILLS)
+    if agencies == 1 or set(before) & set(OF_PARTNERS):  # the rest must stay enough for a vote
+        impossible.update(OF_PARTNERS)
+    if "agency_leaves" in before:
+        impossible.update(("stolen_folder", "lost_laptop", "new_address"))  # these write into the log
+    possible = [accident for accident in ACCIDENTS if accident not in impossible]
+    if before and before[-1] in (*RESTORES, *SIGNINGS):
+        possible += 4 * ["killed_command"] + 2 * ["killed_node"]
+    return possible
+
+
+@dataclass(frozen=True, kw_only=True)
+class Outcome:
+    """How a sequence has ended. ``failure`` is empty if all is well."""
+
+    failure: str
+    transcript: str
+    decisions: set[str]
+    commands: Mapping[tuple[str, ...], int]
+    kills: int
+
+
+def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
+    agencies, *steps = sequence.split()
+    failure = ""
+    with tempfile.TemporaryDirectory(prefix="drill-") as folder, Region(Path(folder)) as region:
+        has_tls = "expired_certificate" in steps
+        region.found(int(agencies), has_tls=has_tls, has_fresh_processes=has_fresh_processes)
+        drill = Drill(region)
+        try:
+            for step in (*steps, "remedy"):
+                _take_step(drill, step)
+            check_end(region)
+        except Exception as error:
+            failure = f"{type(error).__name__}: {error}".partition("\n")[0]
+            region.note(traceback.format_exc(-3))
+    return Outcome(
+        failure=failure,
+        transcript="\n".join(region.transcript),
+        decisions=drill.operators.decisions,
+        commands=drill.commands,
+        kills=region.district.kills,
+    )
+
+
+def _take_step(drill: Drill, step: str) -> None:
+    name, *numbers = step.split(":")
+    drill.region.note(f"== {step}")
+    getattr(drill, name)(*map(int, numbers))
+    if name in ACCIDENTS:
+        drill.unmended.append(name)

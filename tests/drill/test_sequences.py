@@ -1,0 +1,103 @@
+"""Fixed sequences of the drill. Most of them once ended in advice that led nowhere."""
+
+from __future__ import annotations
+
+import shutil
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from node.records.store.erasures import ErasureJournal
+from node.service.folder import ERASURES_FILE
+from tests.drill.advice import Advice
+from tests.drill.region import Region
+from tests.drill.sequences import ACCIDENTS, Outcome, draw_sequence, play
+from tests.drill.server import KILLED
+
+
+def mended(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
+    outcome = play(sequence, has_fresh_processes=has_fresh_processes)
+    assert not outcome.failure, outcome.transcript
+    return outcome
+
+
+def test_the_seeds_draw_every_accident_and_every_size() -> None:
+    drawn = {step.partition(":")[0] for seed in range(200) for step in draw_sequence(seed).split()}
+    assert drawn >= {*ACCIDENTS, *"1234"}
+
+
+def test_commands_are_read_with_their_conditions() -> None:
+    text = "if it is lost: systemctl stop pledger@a && pledger repair --dir /a. Run pledger outbox send again"
+    assert [(found.conditions, found.commands) for found in Advice(text).instructions()] == [
+        (["if it is lost"], ("systemctl stop pledger@a", "pledger repair --dir /a")),
+        ([], ("pledger outbox send",)),
+    ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sequence", ["4 marks lost_answer dead_disk", "2 address_in_settings"])
+def test_three_commands_are_enough(sequence: str) -> None:
+    assert max(mended(sequence).commands.values()) <= 3
+
+
+@pytest.mark.slow
+def test_a_snapshot_loses_nothing_that_a_newer_backup_has() -> None:
+    mended("1 lost_laptop backup snapshot_put_back_and_boot")
+
+
+@pytest.mark.slow
+def test_no_era_is_signed_for_an_agency_that_has_left_since_its_backup() -> None:
+    assert "the log continues as" not in mended("2 new_clerk agency_leaves dead_disk").transcript
+
+
+@pytest.mark.slow
+def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Path) -> None:
+    with Region(tmp_path) as region:
+        region.found(1)
+        server = region.district
+        server.systemctl("stop")
+        journal = server.directory / ERASURES_FILE
+        ErasureJournal(journal).add([bytes(32)], [])
+        before = shutil.copytree(server.directory, tmp_path / "before")
+        [backup] = server.backups.iterdir()
+        for operations in count(20, 3):
+            shutil.rmtree(server.directory)
+            shutil.copytree(before, server.directory)
+            server.light_fuse("command", operations)
+            restore = ("node", "restore", backup, "--keys", server.key_copy, "--dir", server.directory)
+            if server.pledger(*restore).code != KILLED:
+                break
+            assert bytes(32).hex() in journal.read_text()
+            advised = server.doctor().text
+            if (server.directory / "node.toml").exists():
+                assert "missing" not in advised
+            else:
+                assert "a restore has not finished" in advised and str(backup) in advised
+        assert server.kills > 5
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "sequence",
+    [
+        "1 stolen_folder remedy:3 dead_disk",
+        "1 stolen_folder remedy snapshot_put_back",
+        "1 new_address remedy new_clerk backup_cut_short",
+        "2 expired_certificate restore_beside lost_databases",
+        "2 all_addresses remedy dead_disk",
+        "2 dead_disk partners_dead_disk",
+        "2 partner_vanishes dead_disk",
+        "2 agency_leaves lost_databases address_in_settings",
+        "3 lost_laptop dead_disk partner_vanishes",
+    ],
+)
+def test_the_advice_leads_back_to_work(sequence: str) -> None:
+    mended(sequence)
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_node_is_killed_while_it_opens_an_era_in_a_fresh_process() -> None:
+    assert mended("2 two_copies killed_node:1", has_fresh_processes=True).kills == 1
