@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from cli.commands.agency.node_commands import NodeCommands
 from cli.terminal import output
 from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
@@ -19,6 +20,8 @@ from ledger.governance.events import Card
 from node.admin.copies import CopyCheck
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
 from node.admin.renewal import stored_ending_warnings
+from node.directory.config import Config
+from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase
 from node.service.folder import ROOT_KEY_FILE
 from pledger.base import system
@@ -90,6 +93,20 @@ def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str 
 def warn_of_ending_rights(directory: Path, today: date) -> None:
     """Remind a registrar of the staff keys whose rights end soon."""
     output.remark(*stored_ending_warnings(directory, today))
+
+
+def forgotten_keys_lines(config: Config) -> list[str]:
+    """Warn a ledger's only agency that its restored log may trust keys that it had shut out."""
+    if len(load_rosters(config)[0][-1].agencies) > 1:
+        return []
+    return [
+        say(
+            "No other agency has this log, so repeat all grants and revocations since the backup or "
+            "snapshot. If the server's keys were stolen since then: pledger repair --reason key_stolen --dir "
+            "{dir}",
+            NodeCommands(config.directory).folder,
+        )
+    ]
 
 
 def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | None) -> str | None:

@@ -18,6 +18,7 @@ from cli.commands.agency.doctor_text import DOCTOR, DOCTOR_DO
 from ledger.origin import Head
 from ledger.tlog.note import TYPE_COSIGNATURE, format_vkey, verifier_of
 from node.service.health import STATES
+from node.store.notes import LAST_BACKUP_FILE, BackupNote, write_note
 from tests.support.agencies import REPOSITORY, Agency, Nodes
 from tests.support.clerks import RESULTS, Clerk, clerk_of, enrolled_at, stopped_node
 from tests.support.disk_failures import fill, move_to_another_path
@@ -279,6 +280,19 @@ def test_a_fork(tmp_path: Path, nodes: Nodes) -> None:
     nodes.serve(sport)
     with ending("forked", district) as remedy:
         remedy.type("pledger repair")
+
+
+@pytest.mark.slow
+def test_a_backup_that_is_newer_than_the_folder(agency: Agency, nodes: Nodes, tmp_path: Path) -> None:
+    nodes.serve(agency)
+    back_up(agency, tmp_path / "backups")
+    [backup] = (tmp_path / "backups").iterdir()
+    shutil.copy(backup, backup.with_name("district-2099-01-01-000000.backup"))  # made with a wrong clock
+    older = backup.with_name("district-2020-01-01-000000.backup")
+    note = BackupNote(file=str(older), keys=str(tmp_path / "backups.keys"))
+    write_note(agency.config().data / LAST_BACKUP_FILE, note)
+    with ending("newer_backup", agency) as remedy:
+        remedy.type(f"pledger node restore {backup}", nodes, root_key=tmp_path / "backups.root")
 
 
 @pytest.mark.slow
