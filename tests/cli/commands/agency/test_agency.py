@@ -149,7 +149,8 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
     accept(district, district.grant())
     accept(district, district.enrol("anna"))
     clerk = key("district clerk").public_key.hex()
-    ask("staff", "revoke", clerk, "--suspect-from", "1:2", "--agency-dir", district.directory)
+    revoke = ("staff", "revoke", clerk, "--suspect-from", "1:2", "--agency-dir", district.directory)
+    assert ask(*revoke) == ask(*revoke), "typed again, as after a kill"
     refused = answer_to(district, district.enrol("vera"))
     assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"
     with HttpClient(district.url) as client:
