@@ -1,4 +1,4 @@
-"""Accidents strike an installed node, and a program then does only what pledger prints.
+"""Accidents strike an installed node, and a program then does only what is printed.
 
 `sequences` draws the steps, and `accidents` lets them happen in a `region` of `server` machines. `operators`
 follows the advice that `advice` finds on the screen, and `oracle` judges the end. docs/SIMULATOR.md says how
