@@ -20,32 +20,6 @@ class Usage(Malformed):
     """The arguments are not valid for this operation. The message says what to change."""
 
 
-class OtherCopy(Usage):
-    """Another copy of an agency's node answers at one of the agency's addresses."""
-
-    def __init__(self, agency: str, url: str) -> None:
-        super().__init__(
-            "another copy of the node of {agency} is running at {url}, and two copies must never both write "
-            "to the log. Staff and other agencies connect to that copy, so keep it and do not start this "
-            "one. To replace it with this one, stop it first",
-            agency=agency,
-            url=url,
-        )
-        self.url = url
-
-
-class PossibleCopy(Usage):
-    """Something answers at one of an agency's addresses, and may be another copy of the agency's node."""
-
-    def __init__(self, url: str, problem: str) -> None:
-        super().__init__(
-            "something answers at {url}, but cannot be identified ({problem}). It may be another copy of "
-            "this node, and two copies must never both write to the log",
-            url=url,
-            problem=problem,
-        )
-
-
 class Undone(LedgerError):
     """A prerequisite is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 

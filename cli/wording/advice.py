@@ -34,9 +34,7 @@ from pledger.errors import (
     ListRefused,
     LostDatabase,
     NoWorkspace,
-    OtherCopy,
     OtherWorkspace,
-    PossibleCopy,
     Rewritten,
     RowsLeftOut,
     TooFewSignatures,
@@ -44,7 +42,7 @@ from pledger.errors import (
 )
 from pledger.i18n import say, translated, translated_under
 from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
-from pledger.protocol.node_name import OtherNode
+from pledger.protocol.node_name import OtherCopy, OtherNode, PossibleCopy
 
 if TYPE_CHECKING:  # too slow to load for every command
     from pledger.workspace.families.shares import AnsweredQuery

@@ -184,6 +184,8 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
     program = Path(sysconfig.get_path("scripts")) / "pledger"
     if server.is_real and not system.is_root():
         raise Usage("only root can install a node: type the command with sudo")
+    if server.is_real:  # another root folder is for another system
+        system.check_program_usable(*_user_ids(server) or ())
     for path in (program, system.interpreter()):
         if server.is_real and any(path.is_relative_to(home) for home in ("/home", "/root")):
             raise Usage(
@@ -191,8 +193,6 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
                 "/opt/pledger",
                 path,
             ).with_advice("program.closed")
-    if system.is_root():
-        system.check_program_usable(*_user_ids(server) or ())
     files = [
         *_unit_steps(server, program),
         *_link_steps(

@@ -25,9 +25,9 @@ from node.replicas.replica import fetch_opening
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
 from pledger.base.failures import contained
-from pledger.errors import OtherCopy, PossibleCopy
 from pledger.protocol.environment import Environment, drive
 from pledger.protocol.messages import Unreachable
+from pledger.protocol.node_name import OtherCopy, PossibleCopy
 from pledger.protocol.procedures import fetch_checkpoint
 
 RESUME_MAX_S = 10.0

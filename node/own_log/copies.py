@@ -9,8 +9,8 @@ from collections.abc import Mapping
 
 from ledger.errors import LedgerError
 from ledger.sentence import Sentence
-from pledger.errors import OtherCopy, PossibleCopy
 from pledger.protocol.messages import Procedure, Unreachable
+from pledger.protocol.node_name import OtherCopy, PossibleCopy
 from pledger.protocol.procedures import fetch_json
 
 

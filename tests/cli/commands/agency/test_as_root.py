@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from cli.terminal import output
+from ledger.errors import StoreError
 from node.directory.stored_passphrase import stored_passphrase_path
 from pledger.base import system
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
@@ -27,6 +28,10 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="takes root")
 @pytest.fixture
 def server() -> Iterator[Path]:
     """A server's folders, as ``node install`` leaves them. Other users cannot enter pytest's own folders."""
+    try:
+        system.check_program_usable()
+    except StoreError as error:
+        pytest.skip(str(error))
     with tempfile.TemporaryDirectory() as name:
         top = Path(name)
         top.chmod(0o755)
@@ -172,12 +177,12 @@ def test_a_python_that_the_owner_cannot_read_changes_nothing(
             server / "stick/root.key",
             "--reason",
             "key_stolen",
+            "--yes",
         ),
-        ("node", "install", "sport", "--root", server / "machine"),
+        ("node", "install", "sport"),  # without --yes, so that it could never change this machine
     ):
-        command = [sys.executable, "-m", "pledger", *map(str, words), "--yes"]
-        done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+        command = [sys.executable, "-m", "pledger", *map(str, words)]
+        done = subprocess.run(command, env=variables, input="", capture_output=True, text=True, check=False)
         assert done.returncode == output.UNREACHABLE, done.stderr
         assert f"no permission to use {copy / closed}," in done.stderr and "-m venv" in done.stderr
     assert {path: path.stat().st_mtime_ns for path in agency.directory.rglob("*")} == before
-    assert not (server / "machine").exists()
