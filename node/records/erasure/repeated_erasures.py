@@ -19,6 +19,8 @@ from functools import partial
 from ledger import codec
 from ledger.days import day_of
 from ledger.errors import Malformed
+from ledger.governance.authorization import valid_grants
+from ledger.log.leaf import parse_leaf
 from ledger.records.erasure import (
     Copy,
     ErasureProof,
@@ -31,7 +33,7 @@ from ledger.records.erasure import (
 from ledger.records.leaving import may_destroy
 from ledger.records.paper import pseudonym_of
 from ledger.records.portfolio import portfolio_records
-from ledger.records.proven_grants import proven_rights
+from ledger.records.proven_grants import rights_among
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import (
     KEY_KIND,
@@ -181,11 +183,29 @@ class RepeatedErasures:
         """Yield the staff rights in an erasure proof, each ending on the day of its revocation, if any."""
         sequencer = self.access.sequencer
         state = sequencer.state
-        for right in proven_rights(proof, state.ledger_id, state.origin.agency, self._grantors()):
+        for right in self._granted(proof):
             revoked = state.authority.revoked.get(right.key)
             end = right.days.stop if revoked is None else sequencer.leaf_at(revoked).day + 1
-            if right.key not in state.authority.stolen:
+            if right.key not in state.authority.stolen and not self.access.contents.is_banned(right.key):
                 yield replace(right, days=range(right.days.start, min(end, right.days.stop)))
+
+    def _granted(self, proof: ErasureProof) -> Iterator[StaffRight]:
+        """Yield the rights in a proof that a present grantor has signed, or that the log holds as valid.
+
+        The signature of a replaced key is not enough, because a thief may have that key.
+        """
+        sequencer = self.access.sequencer
+        state = sequencer.state
+        cards = state.authority.cards
+        present = self._grantors()
+        ever = present | {key for placed in cards for key in (placed.author, *placed.card.registrar_keys)}
+        for raw, opening in proof.grants:
+            for right in rights_among([(raw, opening)], state.ledger_id, state.origin.agency, ever):
+                header = parse_leaf(raw).header
+                grants = valid_grants(state.authority, right.key)
+                logged = (sequencer.leaf_at(placed.place).header.entry_id for placed in grants)
+                if header.author in present or header.entry_id in logged:
+                    yield right
 
     def _held(self, pseudonym: bytes) -> PortfolioRecords:
         return portfolio_records(self.access.portfolio(pseudonym))
@@ -202,11 +222,12 @@ class RepeatedErasures:
                 yield Copy(record=records[name], author=leaf.header.author, signed_ms=signed_ms)
 
     def _grantors(self) -> set[bytes]:
-        """Return the agency's root key and its present registrar keys."""
+        """Return the agency's root key and its present registrar keys, unless they are banned."""
         card = self.access.sequencer.state.authority.card
         roster = self.access.sequencer.state.authority.roster
         assert card is not None and roster is not None, "staff ask only an opened log"
-        return {roster.agencies[self.access.sequencer.origin.agency], *card.card.registrar_keys}
+        keys = {roster.agencies[self.access.sequencer.origin.agency], *card.card.registrar_keys}
+        return {key for key in keys if not self.access.contents.is_banned(key)}
 
     def _school_tag(self, name: bytes) -> bytes:
         return self.access.data_keys.school_tag(name, _KEPT)

@@ -13,7 +13,7 @@ from typing import Any
 
 from ledger import codec, crypto
 from ledger.days import day_of
-from ledger.governance.authorization import Author, judge_author
+from ledger.governance.authorization import Author
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, MS_PER_DAY, Envelope, slip_of
@@ -214,8 +214,8 @@ class Proposals:
     def _kinds_of(self, key: bytes, school: bytes) -> list[str]:
         """Return the kinds of proposal that a key could record at a school; none unless it is a clerk's
         there."""
-        state, kinds = self.access.sequencer.state, self.access.contents.record_schema.kinds
-        author = judge_author(state.authority, key, day=self.day, index=state.size) if key else None
+        kinds = self.access.contents.record_schema.kinds
+        author = self.access.judge_key(key, self.day) if key else None
         if not isinstance(author, Author) or KEY_KIND not in kinds:
             return []
         scopes = self.access.admission().scopes_of(author)

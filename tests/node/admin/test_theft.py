@@ -75,6 +75,18 @@ def test_no_key_of_the_folder_stays_in_force(tmp_path: Path, nodes: Nodes, way: 
     accept(district, district.enrol("anna"))
 
 
+def test_the_doctor_names_an_unfinished_repair(tmp_path: Path, nodes: Nodes) -> None:
+    district = founded(tmp_path)["district"]
+    nodes.serve(district)
+    here = ("--dir", district.directory)
+    ask("repair", "plan", *STOLEN, *here, "-o", tmp_path / "draft")
+    said = say("node", "doctor", *here, code=None)
+    assert "reported as stolen" in said
+    assert f"pledger repair --dir {district.directory}" in said
+    repair(district)
+    assert "reported as stolen" not in say("node", "doctor", *here, code=None)
+
+
 def test_an_opening_from_before_the_theft_is_refused(tmp_path: Path, nodes: Nodes) -> None:
     district = founded(tmp_path)["district"]
     nodes.serve(district).stop()

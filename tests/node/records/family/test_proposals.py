@@ -9,6 +9,7 @@ import pytest
 
 from ledger import crypto
 from ledger.origin import Place
+from node.directory.banned_keys import ban_keys
 from node.records.family import proposals
 from node.records.family.proposals import DAYS_KEPT, UNDECIDED_MAX
 from node.records.store.datakeys import KeyAbsence
@@ -196,10 +197,15 @@ def restore(office: OfficeStaff) -> None:
     answered(office.clerk.ask("resent", loss=loss))
 
 
+def ban_clerk(office: OfficeStaff) -> None:
+    ban_keys(office.school.agency.directory, [office.clerk.signer.public_key])
+
+
 LOSSES: dict[str, tuple[Callable[[OfficeStaff], object], str, str]] = {
     "closed": (lambda office: office.clerk.ask("desk", is_open=0, **SCHOOL), "desk", "no_desk"),
     "taken over": (lambda office: second_clerk(office.school).ask("desk", is_open=1, **SCHOOL), "desk", ""),
     "revoked": (lambda office: office.school.take(office.school.agency.revoke("clerk")), "desk", "no_desk"),
+    "banned": (ban_clerk, "desk", "no_desk"),
     "restored": (restore, "restored", "no_desk"),
     "expired": (lambda office: office.later(days=DAYS_KEPT + 1), "expired", ""),
 }

@@ -12,19 +12,23 @@ import pytest
 from msgspec import structs
 
 from ledger.days import day_of
+from ledger.governance.events import format_governance
 from ledger.origin import Place
 from ledger.records.erasure import ErasureProof
 from ledger.records.paper import CONFIRM
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
+from node.admin.cards import CardChanges, next_card
+from node.directory.banned_keys import ban_keys
 from node.records.erasure.erasure_proofs import ErasureProofs
 from node.records.family.paper import DAYS_TO_RESEND
 from node.records.store.losses import Loss
 from pledger.protocol.signed_request import OfStaff, ask_erasure_proofs, ask_news
+from pledger.protocol.submission import Submission
 from pledger.workspace.sync.node_recovery import ask_slips
 from tests.support.agencies import mark
-from tests.support.memory_ledger import DAY, HOUR, record, seed
+from tests.support.memory_ledger import DAY, HOUR, key, record, seed
 from tests.support.resending import confirmation, form, own_proof, resend, say_resent, send_proof, sent
 from tests.support.school import ANNA, MARKS, SHARED, OfficeStaff, Parent, School, Staff, slip_of
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
@@ -261,6 +265,31 @@ def test_a_revoked_key_signs_no_proof_for_a_later_day(story: Story) -> None:
     say_resent(story.office.clerk)
     story.send_own_proof(*story.forge(first, 1))
     assert story.mark_state == "held"
+
+
+@pytest.mark.parametrize("case", ["logged", "not logged", "void", "banned clerk", "banned registrar"])
+def test_a_stolen_registrars_grant_counts_only_if_the_log_holds_it(story: Story, case: str) -> None:
+    school = story.school
+    agency = school.agency
+    story.back_up(0)
+    school.take(agency.grant("newcomer"), hour=HOUR + 3)
+    newcomer = Staff(agency, school.node, "newcomer", NOW_MS + MS_PER_DAY)
+    first = newcomer.sign(form(newcomer, PUPIL, "erase", MARKS), created_ms=newcomer.now_ms)
+    proof = own_proof(story.office.deputy, *story.forge(first, 1))
+    authority = school.node.own.sequencer.state.authority
+    [granted] = authority.grants[first.key]
+    if case not in ("not logged", "banned registrar"):
+        story.back_up(0)
+    story.restore(10)
+    ban_keys(agency.directory, [first.key if case == "banned clerk" else granted.author])
+    if case != "banned registrar":
+        void_from = granted.place if case == "void" else None
+        changes = CardChanges(rotate=(), add=(), drop=[granted.author], void_from=void_from, urls=())
+        card = next_card(authority.cards[-1], {"registrar": key("new registrar").public_key}, changes)
+        entry = agency.public([format_governance(card)], by="root")
+        school.take(Submission(entry=entry), hour=school.node.own.sequencer.state.hour)
+    send_proof(story.office.deputy, proof)
+    assert isinstance(story.office.deputy.read(MARK.hash), Record) == (case != "logged")
 
 
 @pytest.mark.parametrize("ending", ["resent", "list of slips", "late proof"])
