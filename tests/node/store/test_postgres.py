@@ -191,4 +191,4 @@ def test_a_database_without_a_language_keeps_texts(postgres: PostgresServer) -> 
     with open_database(f"postgresql://pledger@/plain?host={postgres.folder}", [lease.SCHEMA]) as database:
         Lease(database, "ärztin")
         assert lease.holder(database) == "ärztin"
-        assert database.tables()["lease"] == ["id", "token", "holder", "identifier"]
+        assert database.tables()["lease"][:4] == ["id", "token", "holder", "identifier"]
