@@ -72,14 +72,18 @@ class Drill:
         self.lost_databases()
         self.reboot()
 
-    def snapshot_put_back(self) -> None:
+    def snapshot_put_back(self, name: str = "snapshot") -> None:
         self.dead_disk()
-        shutil.copytree(self.region.folder / "snapshot", self.district.directory.parent, dirs_exist_ok=True)
+        shutil.copytree(self.region.folder / name, self.district.directory.parent, dirs_exist_ok=True)
         self.region.was_rolled_back = True
 
     def snapshot_put_back_and_boot(self) -> None:
         self.snapshot_put_back()
         self.reboot()
+
+    def early_snapshot_put_back(self) -> None:
+        """The snapshot is older than the first backup."""
+        self.snapshot_put_back("early snapshot")
 
     def backup_cut_short(self) -> None:
         """Half of the last night's backup is missing, and that shows when the disk dies."""

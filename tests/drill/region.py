@@ -92,7 +92,7 @@ class Region(ExitStack):
             self.transcript.append(f"{time.monotonic() - self._began_s:5.1f} {line}")
 
     def found(self, agencies: int, *, has_tls: bool = False, has_fresh_processes: bool = False) -> None:
-        """Start the nodes, and give the district two clerks, a class with marks, a backup and a snapshot."""
+        """Start the nodes, and give the district two clerks, a class with marks, a backup and snapshots."""
         authority = self._new_authority() if has_tls else None
         for name, port in zip(NAMES, free_ports(agencies), strict=False):
             server = Server(
@@ -120,11 +120,15 @@ class Region(ExitStack):
         self.clerk_types(first, "import", first.file("class.csv", ROSTER), *NOTICE, "--yes")
         assert self.record(self.hire())
         self.wait_for_rest()
+        self._take_snapshot("early snapshot")
         for server in self.servers[:2]:
             assert server.back_up().code == 0
-        with self.district.frozen():
-            shutil.copytree(self.district.directory.parent, self.folder / "snapshot")
+        self._take_snapshot("snapshot")
         self.transcript.clear()
+
+    def _take_snapshot(self, name: str) -> None:
+        with self.district.frozen():
+            shutil.copytree(self.district.directory.parent, self.folder / name)
 
     def _new_authority(self) -> trustme.CA:
         authority = trustme.CA()

@@ -18,6 +18,7 @@ RESTORES = ("dead_disk", "lost_databases", "lost_databases_and_boot", "backup_cu
 SIGNINGS = (
     "snapshot_put_back",
     "snapshot_put_back_and_boot",
+    "early_snapshot_put_back",
     "two_copies",
     "stolen_folder",
     "new_address",

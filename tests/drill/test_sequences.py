@@ -82,6 +82,7 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
 @pytest.mark.parametrize(
     "sequence",
     [
+        "1 lost_laptop backup early_snapshot_put_back reboot",
         "1 stolen_folder remedy:3 dead_disk",
         "1 stolen_folder remedy snapshot_put_back",
         "1 new_address remedy new_clerk backup_cut_short",
