@@ -39,7 +39,6 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.protocol.messages import ProblemAnswer, Procedure
-from pledger.protocol.node_name import NodeName, OtherNode
 from pledger.protocol.procedures import fetch_key_receipt
 from pledger.workspace.store.folder import (
     REQUEST_FILE,
@@ -86,9 +85,6 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
             agency,
         ).with_advice("node.not_ready")
     target = target_of(cards, agency, invitation.ledger_id, invitation.url)
-    owners = [name for name, card in cards.newest.items() if is_among(invitation.url, card.urls)]
-    if owners and agency not in owners:  # an invitation names no agency, but the signed cards do
-        raise OtherNode(invitation.url, expected=NodeName(owners[0], invitation.ledger_id), found=target.node)
     return CheckedNode(source=files, target=target, versions=len(rosters), cards=cards)
 
 
@@ -157,10 +153,10 @@ def make_joined_workspace(
 ) -> WorkspaceFolder:
     """Make a staff key and its workspace, and connect the workspace to a checked node.
 
-    Raises `VerificationError` if the roster has the node's address for another agency.
+    Raises `VerificationError` if the roster or a card has the node's address for another agency.
     """
     target = node.target
-    _check_agency(target, read_checked_rosters(node.source, target.ledger_id)[-1])
+    _check_agency(target, read_checked_rosters(node.source, target.ledger_id)[-1], node.cards)
     settings = Settings(
         ledger_id=target.ledger_id.hex(), agency=target.agency, unit=unit, is_issuer=is_issuer
     )
@@ -168,12 +164,13 @@ def make_joined_workspace(
     return connect_workspace(workspace, node.source, target, node.versions)
 
 
-def _check_agency(target: Target, roster: Roster) -> None:
-    """Compare the agency that a node claims to be with the roster. An invitation names no agency."""
-    owners = [name for name, url in roster.urls.items() if url.rstrip("/") == target.url.rstrip("/")]
+def _check_agency(target: Target, roster: Roster, cards: Cards) -> None:
+    """Compare the agency that a node claims to be with the signed addresses. An invitation names none."""
+    owners = [name for name, url in roster.urls.items() if is_among(target.url, [url])]
+    owners = owners or [name for name, card in cards.newest.items() if is_among(target.url, card.urls)]
     if owners and target.agency not in owners:
         raise VerificationError(
-            "the roster lists {url} as the address of {owner}, but the node there belongs to {agency}: tell "
+            "the ledger lists {url} as the address of {owner}, but the node there belongs to {agency}: tell "
             "the agency that invited you",
             url=target.url,
             owner=owners[0],

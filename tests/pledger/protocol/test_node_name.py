@@ -13,9 +13,7 @@ import pytest
 
 from ledger.errors import MissingData
 from node.admin.recovery import is_behind_others
-from pledger.protocol.invitation import parse_invitation
-from pledger.protocol.node_name import NAME_HEADER, OtherNode
-from pledger.workspace.sync.joining import checked_node
+from pledger.protocol.node_name import NAME_HEADER
 from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import awards, grant
 from tests.support.office_client import unlocked_office
@@ -73,8 +71,8 @@ def test_an_answer_counts_for_the_node_that_gave_it(
         assert sport.status()["cause"] == "peers_silent"
         with pytest.raises(MissingData, match=CAUSE):
             is_behind_others(sport.config())
-        with pytest.raises(OtherNode):
-            checked_node(parse_invitation(district.invitation))
+        join = ("join", district.invitation, "--school", "school-7", "--home", tmp_path / "newcomer")
+        assert "as the address of district, but" in say(*join, code=1)
         assert CAUSE in say("node", "status", "--dir", district.directory, code=5)
 
         found = ask("watch", tmp_path / "watched", district.invitation, code=3)
