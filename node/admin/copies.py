@@ -32,7 +32,7 @@ class CopyCheck:
 
     is_ignored: bool
     """Whether the operator wants to continue whatever answers."""
-    confirm: Callable[[Unreachable], None]
+    on_silence: Callable[[Unreachable], None]
     """Tells a person that an address is silent; raises unless the person knows that no copy runs there."""
     _confirmed: set[str] = field(default_factory=set)
 
@@ -56,7 +56,7 @@ class CopyCheck:
             except Unreachable as error:
                 silent[url] = error
         for url in sorted(silent.keys() - self._confirmed):
-            self.confirm(silent[url])
+            self.on_silence(silent[url])
             self._confirmed.add(url)
 
 

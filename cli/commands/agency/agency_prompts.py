@@ -152,4 +152,4 @@ def copy_check(*, is_ignored: bool, yes: bool) -> CopyCheck:
         )
         check_wanted(say("Have you made sure that no other copy is running there?"), yes=yes)
 
-    return CopyCheck(is_ignored=is_ignored, confirm=confirm)
+    return CopyCheck(is_ignored=is_ignored, on_silence=confirm)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -11,12 +12,13 @@ import pytest
 from ledger.errors import StoreError
 from ledger.governance.roster import LogEnd
 from ledger.origin import Head
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.own_log.gate import Action, Cause
 from node.service.node import open_node
 from tests.support import forking_nodes
 from tests.support.agencies import PASSPHRASE, found_agencies
 from tests.support.forking_nodes import FIRST, OWNER
-from tests.support.memory_ledger import HOUR
+from tests.support.memory_ledger import HOUR, key
 from tests.support.virtual_network import Net, net_of
 
 
@@ -46,16 +48,16 @@ def net(tmp_path: Path) -> Iterator[Net]:
         yield made
 
 
-@pytest.mark.slow
-def test_a_restart_does_not_turn_a_restored_node_into_a_forked_one(net: Net) -> None:
-    """A node that has merely forked may destroy expired records."""
-    forking_nodes.fork_by_restoring(net, lost=3, new=1)
-    net.blocked.clear()
-    net.wait_for(lambda: forking_nodes.is_forked_everywhere(net), 120)
-    assert net.peers[OWNER].node.own.gate.reason(Cause.RESTORED)
-    net.stop(OWNER)
-    gate = net.start(OWNER, 3, is_vouched=True).node.own.gate
-    assert gate.reason(Cause.RESTORED) and not gate.allows(Action.EXPIRE)
+def test_a_restart_does_not_turn_a_restored_node_into_a_forked_one(tmp_path: Path) -> None:
+    """A peer shows a longer log, and then a fork. A node that has merely forked may destroy old records."""
+    agency = found_agencies(tmp_path, (OWNER, "sport", "centre"))[OWNER]
+    with closing(agency.node()) as node:
+        for size in (5, 1):
+            other = Checkpoint(origin=str(FIRST), size=size, root=bytes(32))
+            node.replicas.check_peer_checkpoint("sport", sign_checkpoint(other, key("district log")))
+        assert node.replicas.forks.is_forked(FIRST) and node.own.gate.reason(Cause.RESTORED)
+    with closing(agency.node()) as node:
+        assert node.own.gate.reason(Cause.RESTORED) and not node.own.gate.allows(Action.EXPIRE)
 
 
 @pytest.mark.slow

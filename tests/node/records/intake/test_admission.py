@@ -336,6 +336,8 @@ def test_posting_a_grant_again_restores_its_scope(local: LocalAgency) -> None:
     local.node = agency.node()
     [refused] = local.post(agency.seal(agency.enrol("boris")))
     assert parse_problem(refused).code == "scope.opening"
+    asked = Person(agency, local.node).read(bytes(32))
+    assert isinstance(asked, ProblemDocument) and asked.code == "scope.opening"
     grant = agency.grant("clerk")
     assert local.node.contents.is_missing_bodies(grant.entry.header.entry_id), "so that its registrar is told"
     local.take(grant)
