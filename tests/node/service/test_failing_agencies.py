@@ -7,12 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.gossip.evidence_push import EVIDENCE_PATH
 from node.service.failing_agencies import SILENT_MS, STALE_HOURS
 from node.service.health import status_findings
 from node.service.status import status_of
 from pledger.protocol.messages import Request, Response, WrongCertificate
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring, is_forked_everywhere, start_certified
+from tests.support.memory_ledger import key
 from tests.support.remedies import ending
 from tests.support.virtual_network import Net, net_of
 
@@ -83,3 +85,13 @@ def test_a_fork_is_named_and_no_stranger_hands_over_evidence(tmp_path: Path) -> 
         peer = net.peers["sport"]
         request = Request(method="POST", path=EVIDENCE_PATH, body=peer.node.replicas.open_forks()[FIRST])
         assert net.run(peer.service.answer(request)).status == 422
+
+
+@pytest.mark.slow
+def test_a_witness_that_nobody_can_reach_hands_over_its_evidence(net: Net) -> None:
+    net.stop("sport")  # ends the others' long polls
+    net.blocked |= {(name, "sport") for name in FOUR}
+    witness = net.start("sport", 1)
+    other = Checkpoint(origin=str(FIRST), size=witness.held(OWNER), root=bytes(32))
+    witness.node.replicas.forks.note_checkpoint(sign_checkpoint(other, key("district log")))
+    net.wait_for(lambda: is_forked_everywhere(net), 120)
