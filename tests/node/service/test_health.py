@@ -187,6 +187,17 @@ def test_a_node_on_replaced_files_gives_no_receipt_and_is_not_taken_for_a_copy(s
     assert server.is_recording() and server.get("/readyz").status == 200
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "accident", [Cause.RESTORED, Cause.FORKED, Cause.NEW_ERA, Cause.DROPPED, Cause.MOVED]
+)
+def test_lost_databases_come_before_whatever_had_stopped_the_node(server: Server, accident: Cause) -> None:
+    ACCIDENTS[accident](server)
+    shutil.rmtree(server.node.config.data)
+    [finding] = ask("node", "doctor", "--dir", server.agency.directory, code=3)["findings"]
+    assert "pledger node restore" in finding["do"]
+
+
 @pytest.mark.parametrize("work", [Server.is_recording, Server.is_reading])
 def test_a_failure_lasts_as_long_as_its_cause(tmp_path: Path, work: Callable[[Server], bool]) -> None:
     with net_of(tmp_path, "district") as net:
