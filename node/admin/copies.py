@@ -28,7 +28,7 @@ public address at all."""
 
 @dataclass(frozen=True, kw_only=True)
 class CopyCheck:
-    """Looks for another copy, as often as a command needs to."""
+    """Looks for another copy of a node, and remembers the silent addresses that a person has cleared."""
 
     is_ignored: bool
     """Whether the operator wants to continue whatever answers."""
