@@ -12,7 +12,6 @@ before the era's leaves can be checked.
 
 from __future__ import annotations
 
-from bisect import insort
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice, zip_longest
@@ -375,8 +374,8 @@ class ReplicaIndex:
         self._ledger = ledger
         self._replicas: dict[str, Replica] = {}
         """The copies by name of the origin, in the order in which they were added."""
-        self._eras: dict[str, list[Origin]] = {}
-        """The copied eras of each agency, oldest first."""
+        self._eras: dict[str, Sequence[Replica]] = {}
+        """The copies of each agency, oldest era first. A list is replaced, because two threads read it."""
         self._current: dict[str, _CurrentLog] = {}
 
     def load(self, agency: str, *, own: Origin | None = None) -> None:
@@ -386,7 +385,7 @@ class ReplicaIndex:
         """
         if own is not None and self.of(own) is not None:  # the copy of a void era of that number
             del self._replicas[str(own)]
-            self._eras[agency].remove(own)
+            self._eras[agency] = [copy for copy in self._eras[agency] if copy.origin != own]
         eras = self._logs.eras(agency)
         first = Origin(self._ledger, agency)
         for origin in eras if eras[:1] == [first] else [first, *eras]:
@@ -400,7 +399,7 @@ class ReplicaIndex:
 
     def of_agency(self, agency: str) -> list[Replica]:
         """Return the copies of an agency's log, one for each era (part between repairs), oldest first."""
-        return [self._replicas[str(origin)] for origin in self._eras.get(agency, ())]
+        return list(self._eras.get(agency, ()))
 
     def all(self) -> list[Replica]:
         """Return all copies, in the order in which they were added."""
@@ -453,7 +452,7 @@ class ReplicaIndex:
         A vote that replaces the root key makes new room, or a thief could use it all up.
         """
         current = self._current[origin.agency]
-        stored = self._eras.get(origin.agency, [])
+        stored = [copy.origin for copy in self.of_agency(origin.agency)]
         is_voted_on = origin.era < current.named_era
         alike = [era for era in stored if (era.era < current.named_era) == is_voted_on]
         is_room = len(set(alike) - current.void) < ERAS_MAX or (is_voted_on and current.lacks_final_head)
@@ -533,9 +532,9 @@ class ReplicaIndex:
     def register(self, replica: Replica) -> None:
         """Register the copy of a log's main branch."""
         origin = replica.origin
-        if self.of(origin) is None:
-            insort(self._eras.setdefault(origin.agency, []), origin)
+        others = [copy for copy in self.of_agency(origin.agency) if copy.origin != origin]
         self._replicas[str(origin)] = replica
+        self._eras[origin.agency] = sorted([*others, replica], key=lambda copy: copy.origin)
 
     def use_rosters(self, rosters: Sequence[Roster]) -> None:
         """Judge leaves by these roster versions from now on."""

@@ -80,12 +80,12 @@ class Replicas:
         for name in agencies:
             self.index.load(name)
         self.newest: Mapping[str, Replica] = NewestReplicas(agencies, self.index)
-        """The copy of the newest era of each agency except this agency."""
+        """The copy of the newest era of each agency except this agency. The event loop reads it too, so an
+        agency appears here only once its copy is ready, which is a moment after the roster names it."""
 
     def newest_replica(self, agency: str) -> Replica | None:
         """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
-        is_other = agency != self._config.agency and self.index.of_agency(agency)
-        return self.index.newest(agency) if is_other else None
+        return self.newest.get(agency)
 
     def state_of(self, agency: str) -> ChainState | None:
         """Return the state of an agency's log; None if the newest roster does not name the agency."""
