@@ -1,0 +1,127 @@
+"""Forks a log of the demonstration as it happens in real life: a node is cloned, and both copies record."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import shlex
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Any
+
+from cli.commands.start.demo_run import CLONE, DemoRun, wait_until_certified
+from cli.samples.countries import AGENCIES
+from cli.terminal.options import now
+from ledger.errors import LedgerError
+from node.directory.config import FILE_NAME, with_address
+from node.directory.stored_passphrase import stored_passphrase_path
+from pledger.base.files import is_present, replace_file
+from pledger.errors import Usage
+from pledger.workspace.store.folder import open_workspace, save_settings
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CausedFork:
+    """The log that has forked."""
+
+    origin: str
+    records: int
+    """The number of records in the two new entries."""
+
+
+def fork_by_clone(run: DemoRun, agency: str) -> CausedFork:
+    """Let an agency's node and a clone of it each accept an entry; return when all nodes have the proof.
+
+    Raises `Usage` while another fork is not repaired, because nothing is certified then.
+    """
+    for name in AGENCIES:
+        if not run.status(name)["is_sequencing"]:
+            raise Usage("the node of {agency} does not record: type pledger repair --dir {agency}", name)
+    origin = run.status(agency)["origin"]
+    local_id = f"new-{secrets.token_hex(2)}"
+    wait_until_certified(run, {})
+    # The copies take turns, so that neither hears of the other before it has recorded.
+    with _stopped(run, agency):
+        _copy_folder(run, agency)
+        with _clone_running(run), _sending_to_clone(run, f"{agency}-clerk-2"):
+            run.wait(lambda: run.status(CLONE)["is_sequencing"])
+            at_clone = _enrol(run, f"{local_id}-a", f"{agency}-clerk-2")
+    at_node = _enrol(run, f"{local_id}-b", f"{agency}-clerk")
+    run.tell(f"{agency}: its node was cloned, and each copy enrolled a different pupil")
+    wait_until_certified(run, {agency: at_node["entries"][0]["index"] + 1})
+    with _clone_running(run):
+        run.wait(lambda: all(_has_proof(run, name, origin) for name in AGENCIES))
+    run.tell(f"gossip brought both histories of {origin} to every node: the fork is proven")
+    return CausedFork(origin=origin, records=at_clone["recorded"] + at_node["recorded"])
+
+
+def resend_as_colleagues(run: DemoRun, agency: str) -> None:
+    """Do what a repair asks of each clerk, for all of an agency's clerks but the first."""
+    for home in sorted(run.directory.glob(f"{agency}-*clerk*")):
+        if home.name != f"{agency}-clerk":
+            run.pledger(f"outbox send --home {home.name}")
+
+
+@contextlib.contextmanager
+def _stopped(run: DemoRun, agency: str) -> Iterator[None]:
+    """Stop an agency's node for the length of the block. Only Ctrl-C leaves it stopped."""
+    run.stop(agency)
+    try:
+        yield
+    except LedgerError:
+        run.start_nodes(agency)
+        raise
+    run.start_nodes(agency)
+
+
+def _copy_folder(run: DemoRun, agency: str) -> None:
+    """Make the folder `CLONE` a copy of an agency's folder, with another port to listen on."""
+    original = run.directory / agency
+    clone = run.directory / CLONE
+    if is_present(clone):
+        shutil.rmtree(clone)
+    shutil.copytree(original, clone)
+    shutil.copy(stored_passphrase_path(original), stored_passphrase_path(clone))
+    settings = (clone / FILE_NAME).read_text("utf-8")
+    listen = run.urls[CLONE].removeprefix("http://")
+    replace_file(clone / FILE_NAME, with_address(settings, run.urls[agency], listen).encode())
+
+
+@contextlib.contextmanager
+def _clone_running(run: DemoRun) -> Iterator[None]:
+    run.start(CLONE, "node", "run", "--dir", str(run.directory / CLONE))
+    try:
+        yield
+    finally:
+        run.stop(CLONE)
+
+
+@contextlib.contextmanager
+def _sending_to_clone(run: DemoRun, home: str) -> Iterator[None]:
+    """Give a workspace the clone's address until the block ends."""
+
+    def set_url(url: str) -> str:
+        workspace = open_workspace(run.directory / home)
+        save_settings(replace(workspace, settings=replace(workspace.settings, url=url)))
+        return workspace.settings.url
+
+    usual = set_url(run.urls[CLONE])
+    try:
+        yield
+    finally:
+        set_url(usual)
+
+
+def _enrol(run: DemoRun, local_id: str, home: str) -> dict[str, Any]:
+    """Enrol a new pupil, and return the command's answer."""
+    today = now().date()
+    pupil = f"{local_id} {shlex.quote(run.country.newcomer)} --confirm pupil.namesake"
+    terms = f"--class 8 --since {today} --how new --notice notice.txt --shown-on {today}"
+    return run.pledger(f"enrol {pupil} {terms} --home {home}")
+
+
+def _has_proof(run: DemoRun, agency: str, origin: str) -> bool:
+    """Return whether an agency's node has proven the fork of a log, and has stored the second branch."""
+    forks = [log["fork"] for log in run.status(agency)["logs"] if log["origin"] == origin]
+    return any(fork and fork["is_proven"] and fork["branches"] for fork in forks)
