@@ -31,4 +31,4 @@ class Answer:
 
     value: dict[str, Any]
     parts: tuple[Part, ...]
-    errors: tuple[LedgerError, ...]
+    errors: tuple[LedgerError, ...] = ()

@@ -157,6 +157,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "import": write_lists,
     "correct": Reader.add_award,
     "withdraw": Reader.add_award,
+    "verify RECORD": Reader.add_award,
     "show": Reader.add_award,
     "outbox discard": lambda reader: reader.add_award("--offline"),
     "outbox wait ENTRY": Reader.add_award,

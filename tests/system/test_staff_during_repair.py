@@ -121,6 +121,17 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
 
 
+def test_an_entry_reads_forked_until_the_repair_and_then_verifies_at_its_new_place(town: Town) -> None:
+    held, lone = fork(town)
+    clerk = clerk_in(town)
+    colleague = Clerk(town.district, "colleague", town.folder / "colleague")
+    for author, entry in ((clerk, held), (colleague, lone)):
+        assert author.type("verify", entry, "--level", "leaf", code=3).stdout.startswith("FORKED: ")
+    open_era(town)
+    assert clerk.ask("verify", held)["logged"]["origin"] == "test/district/1"
+    assert f"of {SECOND}, cosigned by " in colleague.type("verify", lone).stdout
+
+
 def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town, tmp_path: Path) -> None:
     backup = clerk_in(town).ask("staff", "backup", tmp_path)["backup"]
     fork(town)

@@ -137,7 +137,7 @@ def await_own_entries(home: Path) -> list[str]:
     await_own_node(workspace)
     lines, entry_id = [], newest_accepted(workspace.database_path)
     target = workspace.target()
-    if entry_id is not None and not _await_published(target.url, target.node, entry_id):
+    if entry_id is not None and not await_published(target.url, target.node, entry_id):
         lines.append(
             say("Not covered: entry {entry}, which the node has not published yet.", entry_id.hex()[:16])
         )
@@ -152,7 +152,7 @@ def await_own_entries(home: Path) -> list[str]:
     return lines
 
 
-def _await_published(url: str, node: NodeName, entry_id: bytes) -> bool:
+def await_published(url: str, node: NodeName, entry_id: bytes) -> bool:
     """Wait up to `PUBLISH_MAX_S` for the node to publish an entry; return whether it did."""
     from pledger.client.http_client import HttpClient
     from pledger.dossier.sources import HttpSource

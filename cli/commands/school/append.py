@@ -71,6 +71,8 @@ def append_command(
     recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
     answer = answer_of(recording)
     parts = (*known_parts(plan), *([waiting_text(plan)] if plan.waiting else []), *answer.parts)
+    if recording.recorded and (stored := recording.outcomes[-1].stored):
+        parts += (say("To check it, type: pledger verify {record}", stored.records[0].hash.hex()[:16]),)
     output.show_answer(replace(answer, parts=parts), kind=draft.kind)
 
 

@@ -14,6 +14,14 @@ from typing import Any
 
 import click
 
+from cli.commands.school.record_text import (
+    change_text,
+    change_value,
+    earlier_lines,
+    earlier_receipts,
+    record_lines,
+    record_value,
+)
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, OUTPUT_FILE, command, home_option
 from cli.terminal.prompts import update_receipts, with_session
@@ -29,21 +37,17 @@ from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.credential import award_text, proof_document
 from ledger.records.record import Record
-from ledger.tlog.checkpoint import parse_checkpoint
-from ledger.tlog.note import parse_note
-from ledger.tlog.proof import TlogProof, parse_proof
+from ledger.tlog.proof import TlogProof
 from ledger.verify.rosters import read_checked_rosters
 from pledger.dossier.addresses import open_source
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Undone, Usage
 from pledger.i18n import current, headings, say, say_word, translated
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-from pledger.protocol.procedures import checkpoint_in
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.reports.export import hand_out
 from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.folder import Target, WorkspaceFolder, open_workspace
-from pledger.workspace.store.history import LaterChange
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.public_log import ask_agency, read_log
 from pledger.workspace.sync.session import Session
@@ -95,27 +99,27 @@ def show_command(session: Session, name: str) -> None:
     For RECORD or ENTRY, give at least the first six hex digits of the id that other commands print.
     """
     update_receipts(session)
-    stored, record = _find(session, name.lower())
+    stored, record = _find(session, name.lower(), session.history().entries_about(name.lower()))
     receipt = None if stored.receipt is None else _checked_receipt(stored, session.workspace)
     shown = [record] if record else stored.records
     later_changes = list(map(session.history().later_change, shown))
     records = [
-        _record_value(session, stored, shown_record, later)
+        record_value(session, stored, shown_record, later)
         for shown_record, later in zip(shown, later_changes, strict=True)
     ]
     value = {"entry_id": stored.entry_id.hex(), "state": stored.state, "reason": stored.reason or None}
     pairs = zip(records, later_changes, strict=True)
-    lines = [line for record_value, later in pairs for line in _record_lines(session, record_value, later)]
+    lines = [line for described, later in pairs for line in record_lines(session, described, later)]
     output.show(
         {
             **value,
             "receipt": receipt.value if receipt else None,
-            "earlier_receipts": _earlier_receipts(stored),
+            "earlier_receipts": earlier_receipts(stored),
             "records": records,
         },
         _entry_line(stored),
         receipt.line if receipt else say("receipt   none yet; to send the entry, type: pledger outbox send"),
-        *_earlier_lines(stored),
+        *earlier_lines(stored),
         *lines,
     )
 
@@ -155,7 +159,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
         raise Usage(
             "no proof can be made for record {record}, because of a later change: {what}",
             record=record.hash.hex(),
-            what=_change_text(session, later),
+            what=change_text(session, later),
         )
     if stored.receipt is None or stored.submission.private is None:
         raise Undone(
@@ -173,7 +177,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
             say(
                 "warning: this record has changed since it was signed ({what}), and the recipient cannot "
                 "see that from {path}",
-                what=_change_text(session, later),
+                what=change_text(session, later),
                 path=path,
             )
         )
@@ -182,7 +186,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
         {
             "file": str(path),
             "record": record.hash.hex(),
-            "became": _change_value(session, later),
+            "became": change_value(session, later),
             "signed": signed is not None,
             "ledger_id": ledger_id,
             **receipt.value,
@@ -305,96 +309,12 @@ def _checked_receipt(stored: OutboxEntry, workspace: WorkspaceFolder) -> _Receip
     )
 
 
-def _earlier_receipts(stored: OutboxEntry) -> list[dict[str, Any]]:
-    """Return the earlier receipts of an entry as JSON values, with the full text of each receipt.
-
-    Two receipts of the same era that belong to conflicting histories are evidence of a fork.
-    """
-    proofs = [(receipt, parse_proof(receipt)) for receipt in stored.earlier]
-    notes = [parse_checkpoint(parse_note(proof.checkpoint).text) for _, proof in proofs]
-    return [
-        {
-            "origin": note.origin,
-            "index": proof.index,
-            "checkpoint_size": note.size,
-            "receipt": receipt.decode(),
-        }
-        for (receipt, proof), note in zip(proofs, notes, strict=True)
-    ]
-
-
-def _earlier_lines(stored: OutboxEntry) -> list[str]:
-    origin = checkpoint_in(stored.receipt).origin if stored.receipt else ""
-    entry = stored.entry_id.hex()[:16]
-    return [
-        _earlier_line(earlier, entry, is_other_era=earlier["origin"] != origin)
-        for earlier in _earlier_receipts(stored)
-    ]
-
-
-def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) -> str:
-    """Return the line about a replaced receipt: from before a repair of the log, or evidence of a fork."""
-    index, size = earlier["index"], earlier["checkpoint_size"]
-    if is_other_era:
-        return say(
-            "before    index {index} of {origin}; a repair moved the entry to a new era of the log. For the "
-            "old receipt, type: pledger show {entry} --json",
-            index=index,
-            origin=earlier["origin"],
-            entry=entry,
-        )
-    return say(
-        "evidence  an earlier receipt belongs to a conflicting history of the log: index {index}, "
-        "checkpoint of {count} entries. For that receipt, type: pledger show {entry} --json",
-        index=index,
-        count=size,
-        entry=entry,
-    )
-
-
-def _find(session: Session, prefix: str) -> tuple[OutboxEntry, Record | None]:
+def _find(
+    session: Session, prefix: str, among: Sequence[OutboxEntry] | None = None
+) -> tuple[OutboxEntry, Record | None]:
     """Return the entry or record whose hash starts with ``prefix``, even if its content is erased."""
     misfiled = [(stored, record) for stored, record in session.history().named(prefix) if not record.fields]
-    return misfiled[0] if len(misfiled) == 1 else session.outbox.find(prefix)
-
-
-def _right_pupil(session: Session, later: LaterChange) -> str | None:
-    pupil = session.register.with_pupil(later.record.pseudonym) if later.what == "moved" else None
-    return pupil.local_id if pupil else None
-
-
-def _change_value(session: Session, later: LaterChange | None) -> dict[str, Any] | None:
-    if later is None:
-        return None
-    name, state = later.record.hash.hex(), "accepted" if later.is_sent else "waiting"
-    return {"what": later.what, "record": name, "pupil": _right_pupil(session, later), "state": state}
-
-
-def _change_text(session: Session, later: LaterChange) -> str:
-    name, reason = later.record.hash.hex(), later.record.fields.get("reason_code", "")
-    pupil = _right_pupil(session, later) or say("not in the class register")
-    texts = {
-        "corrected": say("corrected by record {record}", name),
-        "withdrawn": say("withdrawn ({reason}) by record {record}", reason=reason, record=name),
-        "moved": say("moved to the correct pupil, {pupil}, as record {record}", pupil=pupil, record=name),
-    }
-    return texts[later.what] if later.is_sent else say("{change} (not sent yet)", texts[later.what])
-
-
-def _record_value(
-    session: Session, stored: OutboxEntry, record: Record, later: LaterChange | None
-) -> dict[str, Any]:
-    pupil = session.register.with_pupil(record.pseudonym)
-    return {
-        "record": record.hash.hex(),
-        "kind": record.kind,
-        "period": record.period,
-        "fields": record.fields,
-        "pupil": pupil.local_id if pupil else None,
-        "from": stored.label_of(record.hash),
-        "supersedes": record.supersedes.hex() if record.supersedes else None,
-        "became": _change_value(session, later),
-    }
+    return misfiled[0] if len(misfiled) == 1 else session.outbox.find(prefix, among)
 
 
 def _entry_line(stored: OutboxEntry) -> str:
@@ -402,26 +322,6 @@ def _entry_line(stored: OutboxEntry) -> str:
     return say(
         "entry     {entry}, {state} {reason}", entry=stored.entry_id.hex(), state=state, reason=reason
     ).rstrip()
-
-
-def _record_lines(session: Session, value: dict[str, Any], later: LaterChange | None) -> list[str]:
-    fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
-    pupil = value["pupil"] or say("not in the class register")
-    of = [say("  amends  record {record}", value["supersedes"])] if value["supersedes"] else []
-    return [
-        say("record    {record}", value["record"]),
-        say(
-            "  kind    {kind}, {period}, pupil {pupil}",
-            kind=value["kind"],
-            period=value["period"],
-            pupil=pupil,
-        ),
-        say("  fields  {fields}", fields)
-        if fields
-        else say("  fields  erased on this computer too, because the record was entered for the wrong pupil"),
-        *of,
-        *([say("  later   {what}", _change_text(session, later))] if later else []),
-    ]
 
 
 def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | None) -> dict[str, Any]:

@@ -46,12 +46,18 @@ _MINUTE_MS = 60_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _ProvenEntry:
+class ProvenEntry:
     """An entry of the log without its records, and the rights of its author."""
 
     stored: OutboxEntry
     hashes: frozenset[bytes]
     rights: Sequence[StaffRight]
+
+    def proves(self, record: Record) -> bool:
+        """Return whether the entry contains a record, and its author had the right to write it."""
+        return record.hash in self.hashes and any(
+            record.kind in right.scope.kinds and is_own(right.scope, record) for right in self.rights
+        )
 
 
 @dataclass(slots=True, kw_only=True)
@@ -59,7 +65,7 @@ class _Round:
     """The records that a download round has fetched and checked, but not stored yet."""
 
     session: Session
-    entries: dict[bytes, _ProvenEntry] = field(default_factory=dict)
+    entries: dict[bytes, ProvenEntry] = field(default_factory=dict)
     records: dict[bytes, list[Record]] = field(default_factory=dict)
     """By the id of their entry."""
     hidden: dict[bytes, frozenset[bytes]] = field(default_factory=dict)
@@ -76,8 +82,8 @@ class _Round:
         for owner_part, shown_part, entry_id, _ in copies.records:
             record = parse_record(owner_part, shown_part)
             if entry_id not in self.entries:
-                self.entries[entry_id] = _fetch_entry(session, entry_id, record)
-            if record.pseudonym != pseudonym or not self._is_proven(record, self.entries[entry_id]):
+                self.entries[entry_id] = fetch_entry(session, entry_id, record)
+            if record.pseudonym != pseudonym or not self.entries[entry_id].proves(record):
                 raise VerificationError(
                     "the node sent a record that was not signed by anybody at your school"
                 )
@@ -85,11 +91,6 @@ class _Round:
         for entry_id, record in found.values():
             self.records.setdefault(entry_id, []).append(record)
         self.hidden[pseudonym] = copies.hidden
-
-    def _is_proven(self, record: Record, entry: _ProvenEntry) -> bool:
-        return record.hash in entry.hashes and any(
-            record.kind in right.scope.kinds and is_own(right.scope, record) for right in entry.rights
-        )
 
     def store(self) -> None:
         """Store the records, and bring the class register and the list of subjects up to date with them."""
@@ -164,7 +165,7 @@ def _fetch_queued(fetched: _Round) -> None:
                 return
 
 
-def _fetch_entry(session: Session, entry_id: bytes, record: Record) -> _ProvenEntry:
+def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ProvenEntry:
     """Fetch and check the entry of a record; raise `Malformed` or `VerificationError` for a false answer."""
     origin = session.ask(partial(ask_origin, record.hash))
     with session.client() as client:
@@ -179,7 +180,7 @@ def _fetch_entry(session: Session, entry_id: bytes, record: Record) -> _ProvenEn
         gone=origin.hashes,
     )
     check_entry(session, stored)
-    return _ProvenEntry(
+    return ProvenEntry(
         stored=stored, hashes=frozenset(origin.hashes), rights=_rights_of(session, leaf, origin)
     )
 

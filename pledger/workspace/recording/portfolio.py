@@ -16,11 +16,16 @@ from ledger.errors import VerificationError
 from ledger.records.record import Record, parse_record
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.store.register import Register
 from pledger.workspace.sync.session import Session
 
 RecordState: TypeAlias = Literal["waiting", "accepted", "certified"]
+
+LISTED = SealedTable("listed_records", bytes, bytes)
+"""Record hash to entry id, for other people's records that ``pledger portfolio`` has listed. That
+command prints short ids, and the node finds a record only by its whole hash."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +84,13 @@ def fetch_portfolio(session: Session, pupil: Pupil) -> list[SignedRecord]:
             state: RecordState = "certified" if entry_id in certified else "accepted"
             records.append(_described(record, pupil.local_id, entry_id.hex(), author.hex(), state))
     return sorted(records, key=lambda record: record.period)
+
+
+def note_listed(session: Session, records: Iterable[SignedRecord]) -> None:
+    """Add the records that were signed on other computers to `LISTED`."""
+    own = set(session.outbox.ids())
+    entries = {bytes.fromhex(record.id): bytes.fromhex(record.entry) for record in records}
+    LISTED.put(session.store, {name: entry for name, entry in entries.items() if entry not in own})
 
 
 def waiting_records(session: Session, pupil: Pupil) -> list[SignedRecord]:

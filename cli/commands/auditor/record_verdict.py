@@ -1,0 +1,259 @@
+"""The part of ``pledger verify`` for the id of a record or an entry.
+
+The verdict is that of `verify_proof` on the entry's receipt and the node's logs. It says that the record was
+signed and logged, so a later correction changes no verdict. The correction is shown below it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from cli.commands.auditor.trust import await_published
+from cli.commands.school.record_text import earlier_lines, record_lines, record_value
+from cli.terminal.own_node import await_own_node
+from cli.wording.answer import Answer
+from cli.wording.results import count_by_kind
+from ledger.days import day_of
+from ledger.errors import MissingData
+from ledger.governance.events import parse_scope, scope_commitment
+from ledger.origin import Place, parse_origin
+from ledger.proofs.proof import STOLEN, verify_proof
+from ledger.schema.record_types import is_withdrawal
+from ledger.sentence import Sentence
+from ledger.verify.report import Level, Report, default_level, problem_report, with_problem
+from pledger.base.workers import verify_many
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.procedures import checkpoint_in
+from pledger.protocol.recovery import ask_origin
+from pledger.protocol.signed_request import ask_read
+from pledger.workspace.catch_up import catch_up
+from pledger.workspace.colleagues.recovery import fetch_entry
+from pledger.workspace.recording.portfolio import LISTED
+from pledger.workspace.store.hidden import HIDDEN, SETTLED
+from pledger.workspace.store.outbox import OutboxEntry
+from pledger.workspace.sync.due_receipts import note_certified
+from pledger.workspace.sync.places import ProvenPlace, fetch_place
+from pledger.workspace.sync.receipts import UNKNOWN
+from pledger.workspace.sync.session import Session
+
+COSIGN_MAX_S = 10.0
+"""Seconds to wait for cosignatures. They come about a second after the node has published an entry."""
+POLL_S = 0.3
+_ROLE = Sentence("the author's role, which the node does not show now")
+_FATES = {
+    "live": Sentence("not corrected, withdrawn or erased, according to the node"),
+    "erased": Sentence("erased, according to the node"),
+    "hidden": Sentence("hidden, because it is going to be erased"),
+    "withheld": Sentence(
+        "the node does not show it: a colleague has corrected or withdrawn it, the family has restricted it, "
+        "or you may not read it"
+    ),
+    "unknown": Sentence("unknown, because the node refused the question"),
+}
+"""What can have become of a record for which this computer has no correction."""
+
+
+def judge_record(session: Session, prefix: str, level: Level | None) -> tuple[Report, Answer]:
+    """Verify the record or entry whose id starts with ``prefix``; return the report and a description."""
+    await_own_node(session.workspace)
+    catch_up(session, "colleagues")
+    name, stored = _find(session, prefix)
+    report, place = _verify(session, stored, level)
+    names = _record_hashes(stored) if name == stored.entry_id else [name]
+    about = _about_record(session, stored, names[0]) if len(names) == 1 else _about_entry(session, stored)
+    roles = _fetch_roles(session, report, names[0])
+    if not roles:
+        report = replace(report, unchecked=(*report.unchecked, _ROLE))
+    logged = _logged_value(report, place, roles)
+    lines = _logged_lines(session, logged) if logged else ()
+    value = {"entry_id": stored.entry_id.hex(), "state": stored.state, "logged": logged, **about.value}
+    return report, Answer(value=value, parts=(*about.parts, *lines, *earlier_lines(stored)))
+
+
+def _record_hashes(stored: OutboxEntry) -> list[bytes]:
+    return [*(record.hash for record in stored.records), *stored.gone]
+
+
+def _find(session: Session, prefix: str) -> tuple[bytes, OutboxEntry]:
+    """Return the whole id and the entry, even of an erased record; raise `Usage` unless one id matches."""
+    entries = session.history().entries_about(prefix)
+    held = {name: stored for stored in entries for name in (stored.entry_id, *_record_hashes(stored))}
+    listed = LISTED.read(session.store)
+    names = [name for name in {*held, *listed} if name.hex().startswith(prefix)]
+    if len(names) > 1:
+        raise Usage("more than one record or entry starts with {prefix}: type more digits", prefix)
+    if not names:
+        raise Usage(
+            "{prefix} is neither a file, nor a record or entry in this workspace ({home}). If the record was "
+            "signed on another computer, list it first: pledger portfolio LOCAL_ID",
+            prefix=prefix,
+            home=session.workspace.home,
+        )
+    [name] = names
+    return name, held.get(name) or _fetch(session, name, listed[name])
+
+
+def _fetch(session: Session, name: bytes, entry_id: bytes) -> OutboxEntry:
+    """Fetch the entry of a record that only the node has. Nothing is stored."""
+    try:
+        record = session.ask(partial(ask_read, name))
+        entry = fetch_entry(session, entry_id, record)
+    except ProblemAnswer as answer:
+        if answer.problem.code != "node.unreadable":
+            raise
+    else:
+        if entry.proves(record):
+            return entry.stored.with_records([record])
+    raise MissingData(
+        "the node gives no proof of record {record}: another organisation has signed it, or it has changed "
+        "since it was listed. Ask its author for a proof",
+        name.hex()[:16],
+    )
+
+
+def _verify(session: Session, stored: OutboxEntry, level: Level | None) -> tuple[Report, ProvenPlace | None]:
+    """Return the report on an entry, and the node's newest receipt for it."""
+    ledger_id = session.workspace.ledger_id
+    if stored.state == "refused":
+        text = Sentence("the node has refused the entry ({reason})", stored.reason)
+        return problem_report(ledger_id, "record.proof", text), None
+    if stored.receipt is None:
+        text = Sentence("the entry has no receipt yet (to send it, type: pledger outbox send)")
+        return problem_report(ledger_id, "log.missing", text), None
+    place = _await_place(session, stored.entry_id, level)
+    receipt = stored.receipt  # a newer receipt of the same era would hide that the log was rewritten
+    if place and place.checkpoint.origin != checkpoint_in(receipt).origin:
+        receipt = place.receipt
+    with session.client() as client:
+        report = verify_proof(receipt, HttpSource(client), ledger_id, verify_many, level)
+    if report.logged and report.logged.is_stolen:
+        report = with_problem(report, "record.proof", STOLEN)
+    if place and place.is_certified and not stored.is_certified:
+        note_certified(session.workspace.home)
+    return report, place
+
+
+def _await_place(session: Session, entry_id: bytes, level: Level | None) -> ProvenPlace | None:
+    """Wait briefly until an entry is published and cosigned; return its place if the node has it."""
+    cards = session.require_cards()
+    needs_quorum = "leaf" not in (level, default_level([cards.roster]))
+    end_s = time.monotonic() + COSIGN_MAX_S
+    with session.client() as client:
+        try:
+            place = client.run(fetch_place(entry_id, cards))
+        except ProblemAnswer as answer:
+            if answer.problem.code != UNKNOWN:
+                raise
+            return None
+        while needs_quorum and not place.is_certified and time.monotonic() < end_s:
+            time.sleep(POLL_S)
+            place = client.run(fetch_place(entry_id, cards))
+    target = session.workspace.target()
+    await_published(target.url, target.node, entry_id)  # otherwise the report says that the log ends earlier
+    return place
+
+
+def _about_record(session: Session, stored: OutboxEntry, name: bytes) -> Answer:
+    """Describe a record as ``pledger show`` does, and say what has become of it."""
+    history = session.history()
+    known = [*stored.records, *(record for _, record in history.named(name.hex()))]
+    record = next((record for record in known if record.hash == name), None)
+    value = None
+    if record is None:
+        lines = [say("record    {record}", name.hex())]
+        fate = _fate_of_missing(session, name)
+    else:
+        later = history.later_change(record)
+        value = record_value(session, stored, record, later)
+        lines = record_lines(session, value, later)
+        if later or stored.state != "accepted" or is_withdrawal(record.fields):
+            return Answer(value={"record": value, "fate": later.what if later else None}, parts=tuple(lines))
+        fate = _fate_at_node(session, name)
+    return Answer(
+        value={"record": value, "fate": fate}, parts=(*lines, say("  later   {what}", _FATES[fate]))
+    )
+
+
+def _fate_of_missing(session: Session, name: bytes) -> str:
+    hidden = HIDDEN.read(session.store)
+    if name in hidden.reported or SETTLED.get(session.store, name) is not None:
+        return "erased"
+    return "hidden" if name in hidden.hashes() else _fate_at_node(session, name)
+
+
+def _fate_at_node(session: Session, name: bytes) -> str:
+    """Ask whether a record is still live: this computer may not have a colleague's correction."""
+    try:
+        session.ask(partial(ask_read, name))
+    except ProblemAnswer as answer:
+        return "withheld" if answer.problem.code == "node.unreadable" else "unknown"
+    return "live"
+
+
+def _about_entry(session: Session, stored: OutboxEntry) -> Answer:
+    """Count an entry's records. The node is not asked about each, because every family would see a look."""
+    changed = len(list(filter(session.history().successor, stored.records)))
+    later = say(
+        "on this computer, {changed} corrected or withdrawn and {gone} erased or hidden "
+        "(pledger show {entry})",
+        changed=changed,
+        gone=len(stored.gone),
+        entry=stored.entry_id.hex()[:16],
+    )
+    kinds = say("entry     {records}", count_by_kind(record.kind for record in stored.records))
+    value = {"changed": changed, "gone": len(stored.gone)}
+    return Answer(value=value, parts=(kinds, say("  later   {what}", later)))
+
+
+def _fetch_roles(session: Session, report: Report, record_hash: bytes) -> list[str]:
+    """Return role and school of each grant that a record's author had. The log has only their hashes."""
+    if report.logged is None:
+        return []
+    try:
+        origin = session.ask(partial(ask_origin, record_hash))
+    except ProblemAnswer:
+        return []  # the caller reports that the role was not checked
+    granted = {grant.scope for grant in report.logged.author.grants}
+    scopes = [parse_scope(opening) for _, opening in origin.grants if scope_commitment(opening) in granted]
+    return sorted({f"{scope.role} ({scope.unit})" for scope in scopes})
+
+
+def _logged_value(report: Report, place: ProvenPlace | None, roles: list[str]) -> dict[str, Any] | None:
+    """Return an entry's author, place and cosigners for ``--json``; None unless the log has the entry."""
+    if (logged := report.logged) is None or not logged.author.grants:
+        return None
+    cosigned = place.cosigned if place and Place(place.origin.era, place.index) == logged.place else ()
+    return {
+        "origin": str(replace(parse_origin(report.logs[0].origin), era=logged.place.era)),
+        "index": logged.place.index,
+        "author": logged.author.key.hex(),
+        "roles": roles,
+        "granted_from": str(day_of(min(grant.valid_from for grant in logged.author.grants))),
+        "granted_until": str(day_of(max(grant.valid_until for grant in logged.author.grants))),
+        "revoked": logged.is_revoked,
+        "cosigned": list(cosigned) if report.rests_on == "quorum" else [],
+    }
+
+
+def _logged_lines(session: Session, logged: dict[str, Any]) -> Iterator[str]:
+    is_own = logged["author"] == session.signer.public_key.hex()
+    yield say(
+        "author    {who} (key {key}), as {role} from {first} to {last}",
+        who=say("you") if is_own else say("a colleague"),
+        key=logged["author"][:16],
+        role=", ".join(logged["roles"]) or say("a member of staff"),
+        first=logged["granted_from"],
+        last=logged["granted_until"],
+    )
+    if logged["revoked"]:
+        yield say("  later   {what}", say("the key was revoked"))
+    place = say("log       index {index} of {origin}", index=logged["index"], origin=logged["origin"])
+    names = ", ".join(logged["cosigned"])
+    yield say("{place}, cosigned by {agencies}", place=place, agencies=names) if names else place

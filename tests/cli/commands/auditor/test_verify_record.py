@@ -1,0 +1,103 @@
+"""``pledger verify`` with the id of a record or an entry, at real nodes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from ledger.origin import Place
+from tests.support.agencies import Nodes, found_agencies
+from tests.support.clerks import Clerk, Computer, colleague_of, exchange, grant, stopped_node
+from tests.support.operator_commands import answer_to
+from tests.support.pupil_changes import refile
+from tests.support.rest import at_rest
+from tests.support.town import AWARD, NAMES, Town
+
+pytestmark = pytest.mark.slow
+
+
+def append(clerk: Clerk, pupil: str = "7a-01", *options: str) -> str:
+    """Append an award, and return its short id."""
+    [entry] = clerk.ask("append", *AWARD, "--pupil", pupil, *options)["entries"]
+    return str(entry["records"][0][:16])
+
+
+def test_the_command_that_append_names_verifies_the_record(clerk: Clerk) -> None:
+    words = clerk.type("append", *AWARD, "--pupil", "7a-01").stdout.split()[-2:]
+    said = clerk.type(*words).stdout
+    assert said.startswith("SELF-SIGNED: ") and len(said.splitlines()) == 8
+    assert f"you (key {clerk.key[:16]}), as clerk (school-1)" in said and "not corrected" in said
+    clerk.type(*words, "--level", "certified", code=3)
+    enrolment, award = clerk.entries()
+    assert clerk.ask("verify", award.entry_id.hex()[:6].upper())["record"]["pupil"] == "7a-01"
+    assert "0 corrected or withdrawn" in clerk.type("verify", enrolment.entry_id.hex()).stdout
+    for row in clerk.ask("portfolio", "7a-01")["records"]:
+        assert clerk.ask("verify", row["id"][:16])["fate"] == "live"
+
+
+def test_files_and_ids_are_told_apart(clerk: Clerk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    record = append(clerk)
+    assert "in this workspace" in clerk.type("verify", "f" * 16, code=2).stderr
+    assert "no file" in Computer(tmp_path / "nobody").type("verify", record, code=3).stderr
+    assert "--ledger cannot apply" in clerk.type("verify", record, "--ledger", "a" * 64, code=2).stderr
+    Path(record).mkdir()
+    assert "entry_id" not in clerk.ask("verify", record, code=3)
+
+
+def test_an_unsent_record_is_incomplete_and_a_sent_record_needs_the_node(clerk: Clerk, nodes: Nodes) -> None:
+    sent = append(clerk)
+    unsent = append(clerk, "7a-02", "--offline")
+    with stopped_node(clerk.agency, nodes):
+        assert "pledger outbox send" in clerk.type("verify", unsent, code=3).stdout
+        assert clerk.type("verify", sent, code=5).stdout == ""
+
+
+def test_a_colleagues_record_and_withdrawal_are_found_with_or_without_a_copy(clerk: Clerk) -> None:
+    colleague = colleague_of(clerk)
+    record = append(colleague)
+    assert record in clerk.type("portfolio", "7a-01").stdout
+    assert clerk.ask("verify", record)["logged"]["author"] == colleague.key
+    exchange(colleague, clerk)
+    clerk.type("show", record)
+    colleague.type("withdraw", record, "--reason", "court", "--yes")
+    assert clerk.ask("verify", record)["fate"] == "withheld"
+    exchange(colleague, clerk)
+    assert clerk.ask("verify", record)["fate"] == "withdrawn"
+
+
+def test_a_misfiled_record_keeps_its_own_place(clerk: Clerk) -> None:
+    record = append(clerk)
+    before = clerk.ask("verify", record)
+    refile(clerk, record, "7a-02")
+    after = clerk.ask("verify", record)
+    assert (after["fate"], after["logged"]) == ("moved", before["logged"])
+
+
+def test_only_what_a_thief_may_have_signed_fails(clerk: Clerk, nodes: Nodes) -> None:
+    early = append(clerk)
+    late = append(clerk, "7a-02")
+    index = clerk.ask("verify", late)["logged"]["index"]
+    answer_to(clerk.agency, clerk.agency.revoke(suspect_from=Place(1, index)))
+    at_rest(nodes)
+    assert "the key was revoked" in clerk.type("verify", early).stdout
+    assert "stolen key" in clerk.type("verify", late, code=1).stdout
+
+
+def test_several_agencies_must_cosign_and_a_rewritten_log_is_noticed(tmp_path: Path, nodes: Nodes) -> None:
+    town = Town(tmp_path, found_agencies(tmp_path / "agencies", NAMES), nodes)
+    town.start(*NAMES)
+    at_rest(nodes)
+    grant(town.district, "clerk")
+    clerk = town.clerk("clerk")
+    clerk.enrol()
+    said = clerk.type("verify", append(clerk)).stdout
+    assert said.startswith("VERIFIED: ") and "cosigned by centre, district, sport" in said
+    at_rest(nodes)
+    with town.losing():
+        lost = append(clerk, "7a-02")
+        assert clerk.ask("verify", lost, "--level", "leaf")["logged"]["cosigned"] == []
+    grant(town.district, "somebody")
+    answer_to(town.district, clerk.entries()[-1].submission)
+    assert clerk.ask("verify", lost, code=1)["logged"] is None
