@@ -33,7 +33,7 @@ for path in COMMANDS:
     GROUPS[path.split()[0] if " " in path else "school"].append(path)
 
 ELSEWHERE = {
-    "demo": "tests/cli/commands/start/test_demo.py",
+    "demo fork": "tests/docs/test_readme.py",
     "office": "tests/browser",
     "node run": "tests/docs/test_readme.py",
     "node install": "tests/docs/test_operator.py",
