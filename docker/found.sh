@@ -43,7 +43,7 @@ if [ ! -f root.passphrase ]; then
 fi
 if ! is_founded district; then
     echo "district founds the ledger"
-    make_agency district init --ledger trial --record-schema england --no-school >/dev/null
+    make_agency district init --ledger-name trial --record-schema england --no-school >/dev/null
 fi
 if ! is_founded sport || ! is_founded centre; then
     start_node

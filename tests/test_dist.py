@@ -66,9 +66,25 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, installed: Pa
     where = run(python, "-c", "import ledger; print(ledger.__path__[0])", cwd=tmp_path)
     assert where.startswith(str(installed))
     (tmp_path / "passphrase").write_text("correct horse battery")
-    words = ("--ledger", "test", "--url", "http://127.0.0.1:8700", "--passphrase-file", "passphrase")
+    words = (
+        "--ledger-name",
+        "test",
+        "--url",
+        "http://127.0.0.1:8700",
+        "--node-passphrase-file",
+        "passphrase",
+    )
     run(
-        pledger, "agency", "new", "district", "--title", "district", *words, "--dir", "district", cwd=tmp_path
+        pledger,
+        "agency",
+        "new",
+        "district",
+        "--agency-title",
+        "district",
+        *words,
+        "--dir",
+        "district",
+        cwd=tmp_path,
     )
     assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == VERSION
     assert (

@@ -5,12 +5,44 @@ They are in no help, and print a warning. CHANGELOG.md announces that the next r
 
 from __future__ import annotations
 
+from itertools import islice
+from pathlib import Path
+
+import click
+
 from cli.terminal import output
 from pledger.i18n import say
 
 OLD_COMMANDS: dict[str, str] = {}
 """Maps the old words of a command to the words that take the same arguments now."""
-OLD_OPTIONS: dict[str, dict[str, str]] = {}
+_NODE = {"--passphrase-file": "--node-passphrase-file"}
+_RECOVERY = {"--passphrase-file": "--recovery-passphrase-file"}
+_REGISTRAR = {"--agency-dir": "--dir", **_NODE}
+OLD_OPTIONS: dict[str, dict[str, str]] = {
+    "admit": _NODE,
+    "agency card": _NODE,
+    "agency new": {"--ledger": "--ledger-name", "--title": "--agency-title", **_NODE},
+    "agency passphrase": {"--passphrase-file": "--old-passphrase-file"},
+    "demo": {"--dir": "--folder"},
+    "init": {"--ledger": "--ledger-name"},
+    "node doctor": _NODE,
+    "node install": _NODE,
+    "node restore": _NODE,
+    "outbox hidden": {"--keep": "--unhide"},
+    "repair": _NODE,
+    "repair open": _NODE,
+    "repair plan": _NODE,
+    "roster recovery-key": _RECOVERY,
+    "roster sign": _RECOVERY,
+    "staff colleagues": {"--folder": "--shared-folder"},
+    "staff grant": {"--from": "--since", **_REGISTRAR},
+    "staff list": {"--agency-dir": "--dir"},
+    "staff recorded": _REGISTRAR,
+    "staff renew": _REGISTRAR,
+    "staff revoke": _REGISTRAR,
+    "staff widen": _REGISTRAR,
+    "verify": {"--since": "--earlier", "--keys": "--log-keys"},
+}
 """Maps the present name of a command to its renamed options, each from the old name to the new one."""
 
 
@@ -28,13 +60,31 @@ def with_new_command(words: list[str]) -> list[str]:
     return [*OLD_COMMANDS[old].split(), *words[2:]]
 
 
-def with_new_options(command: str, words: list[str]) -> list[str]:
-    """Return the arguments of a command, such as ``staff grant``, with the present names of its options."""
+def with_new_options(context: click.Context, words: list[str]) -> list[str]:
+    """Return the arguments of a command with the present names of its options.
+
+    Values stay as they are, and so do the words after ``--`` or after a subcommand.
+    """
+    command = context.command_path.partition(" ")[2]
     renamed = OLD_OPTIONS.get(command, {})
-    current = []
-    for word in words:
+    options = [param for param in context.command.params if isinstance(param, click.Option)]
+    with_value = {name for option in options if not option.is_flag for name in option.opts}
+    current = list[str]()
+    rest = iter(words)
+    for word in rest:
+        if word == "--" or (isinstance(context.command, click.Group) and not word.startswith("-")):
+            return [*current, word, *rest]
         name, mark, value = word.partition("=")
         if name in renamed:
             warn(f"{command} {name}", renamed[name])
         current.append(renamed.get(name, name) + mark + value)
+        if current[-1] in with_value:
+            current += islice(rest, 1)
     return current
+
+
+def old_passphrase_file(path: Path | None, new: str) -> Path | None:
+    """Return a ``--passphrase-file`` that stands for the option ``new``, in a command that has both."""
+    if path is not None:
+        warn(say("this use of {option}", "--passphrase-file"), new)
+    return path

@@ -1,4 +1,4 @@
-"""Says what was added to a ledger between two states, for ``verify --since`` and for a monitor."""
+"""Says what was added to a ledger between two states, for ``verify --earlier`` and for a monitor."""
 
 from __future__ import annotations
 

@@ -351,14 +351,14 @@ class Laws:
         detail = f"{earlier}\n{later}\n{report.problems}"
         if not all(map(later.end.continues, earlier.final())):
             faults = [problem for problem in report.problems if problem.code != "log.level"]
-            require(faults, "1 kept: --since misses that a certified entry is gone", detail)
+            require(faults, "1 kept: --earlier misses that a certified entry is gone", detail)
         if earlier.has_open_fork(max(earlier.settled_era(), later.settled_era())):
-            require(findings_of(report).forks, "3 sticky: --since forgets a fork", detail)
+            require(findings_of(report).forks, "3 sticky: --earlier forgets a fork", detail)
         elif earlier.held and not later.report.problems and all(map(later.holds, earlier.held)):
             is_kept = all(map(later.end.continues, earlier.final()))
             is_closed = is_kept and later.settled_era() > max(state.era for state in earlier.held)
             require(
-                not (is_closed and findings_of(report).forks), "5 healing: --since reopens a fork", detail
+                not (is_closed and findings_of(report).forks), "5 healing: --earlier reopens a fork", detail
             )
 
     def _check_second_verifier(self, dossier: Dossier) -> None:

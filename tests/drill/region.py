@@ -32,7 +32,7 @@ from tests.support.pupil_changes import at_work
 from tests.support.staff_workspace import UNIT
 
 NAMES = ("district", "sport", "centre", "exams")
-RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --from 2024-01-01 --until 2099-01-01"
+RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --since 2024-01-01 --until 2099-01-01"
 INTERVAL_S = 0.5
 """How often the nodes publish and pull, and how often the drill looks at them."""
 
@@ -167,9 +167,7 @@ class Region(ExitStack):
     def admit(self, clerk: Clerk, at: Server) -> bool:
         """Grant rights with the registrar's key of a server; return whether the district's node accepts."""
         node = "" if at is self.district else f" --node {self.district.web.url}"
-        return (
-            at.type(f"pledger staff grant {clerk.key} {RIGHTS} --agency-dir {at.directory}{node}").code == 0
-        )
+        return at.type(f"pledger staff grant {clerk.key} {RIGHTS} --dir {at.directory}{node}").code == 0
 
     def hire(self) -> Clerk:
         clerk = self.new_computer("clerk")

@@ -29,7 +29,7 @@ QUESTIONS = (
     "portfolio p1",
     "pupils",
     "repair list --dir district",
-    "staff list --agency-dir district",
+    "staff list --dir district",
     "verify",
 )
 """Commands that only show something. The keys of their JSON are pinned."""

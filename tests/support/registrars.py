@@ -20,12 +20,12 @@ class Registrar:
 
     def staff(self, *words: object) -> dict[str, Any]:
         """Run a subcommand of ``pledger staff``, and return its answer once its entries are published."""
-        answer = ask("staff", *words, "--agency-dir", self._agency.directory)
+        answer = ask("staff", *words, "--dir", self._agency.directory)
         wait_published(self._agency)
         return answer
 
     def grant(self, clerk: Clerk, until: date, role: str = "clerk", kinds: str = "all") -> None:
         """Grant a key at the school of its workspace."""
         school = ("--school", clerk.workspace.settings.unit, "--title", SCHOOL.title)
-        days = ("--from", "2020-01-01", "--until", until)
+        days = ("--since", "2020-01-01", "--until", until)
         self.staff("grant", clerk.key, "--role", role, "--kinds", kinds, *school, *days)

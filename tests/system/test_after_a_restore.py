@@ -514,9 +514,9 @@ def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(dis
         district.clerk.key,
         *staff,
         "--title=Oakfield",
-        "--from",
+        "--since",
         "2024-01-01",
-        "--agency-dir",
+        "--dir",
         agency.directory,
     )
     catch_up(district.clerk)

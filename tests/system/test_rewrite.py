@@ -134,7 +134,7 @@ def test_the_new_history_is_certified_and_verifies_by_itself(rewrite: Rewrite) -
 
 
 def test_an_earlier_dossier_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
-    report = verified(rewrite.district, rewrite.district.url, "--since", rewrite.kept / "yesterday.zip")
+    report = verified(rewrite.district, rewrite.district.url, "--earlier", rewrite.kept / "yesterday.zip")
     assert report["verdict"] == "failed" and ("log.rewritten", "test/district/1") in problems(report)
 
 

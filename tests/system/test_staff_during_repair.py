@@ -144,7 +144,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         [record] = clerk.ask("show", entry)["records"]
         proof = tmp_path / f"{entry}.json"
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
-        checked = clerk.ask("verify", proof, *ledger, "--keys", dossier, "--level", "certified")
+        checked = clerk.ask("verify", proof, *ledger, "--log-keys", dossier, "--level", "certified")
         assert checked["verdict"] == "verified", checked
         waited = clerk.ask("outbox", "wait", entry, "-o", tmp_path / "waited", "--timeout", "1")
         assert waited["certified"]
@@ -164,7 +164,7 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
     [record] = clerk.ask("show", entry)["records"]
     proof, ledger = town.folder / "proof", ("--ledger", town.district.world.ledger_id.hex())
     clerk.ask("prove", record["record"], "-o", proof)
-    keys = ("--keys", town.district.url)
+    keys = ("--log-keys", town.district.url)
     assert clerk.ask("verify", proof, *ledger, *keys, "--level", "certified")["verdict"] == "verified"
 
 
@@ -186,7 +186,7 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
         "--kinds",
         "all",
     )
-    ask(*granted, "--agency-dir", directory, "--from", "2024-01-01", "--until", "2099-01-01")
+    ask(*granted, "--dir", directory, "--since", "2024-01-01", "--until", "2099-01-01")
 
     def rows() -> dict[str, dict[str, str]]:
         return {row["key"]: row for row in environment.ask("staff", "list")["staff"]}
@@ -196,7 +196,7 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     assert rows()[clerk_in(town).key]["granted_at"].startswith("1:")
     lost = environment.ask("staff", "lost", "--since", "2026-01-01", "--key", clerk_in(town).key)
     assert lost["suspect_from"].startswith("1:")
-    ask("staff", "revoke", made["key"], "--agency-dir", directory)
+    ask("staff", "revoke", made["key"], "--dir", directory)
     at_rest(town.nodes)
     assert rows()[made["key"]]["revoked_at"].startswith("2:")
     clerk = clerk_in(town)

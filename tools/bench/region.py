@@ -154,7 +154,7 @@ class MeasuredRegion:
 
     def staff_of_a_school(self) -> float:
         self._pid()
-        return _command_s("staff", "list", "--school", unit_of(1), "--agency-dir", self._agency.directory)
+        return _command_s("staff", "list", "--school", unit_of(1), "--dir", self._agency.directory)
 
     def longest_hourly_step(self) -> float:
         with self._after_a_busy_hour(due_in_s=0) as node:
@@ -312,7 +312,7 @@ def _command_lines(scratch: Path, sizes: Sizes) -> Iterator[Measurement]:
         return _command_s("join", agency.invitation, "--school", unit_of(1), "--home", next(homes))
 
     def list_staff(agency: Agency) -> float:
-        return _command_s("staff", "list", "--agency-dir", agency.directory)
+        return _command_s("staff", "list", "--dir", agency.directory)
 
     with ExitStack() as stack:
         nodes = Nodes()

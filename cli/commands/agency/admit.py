@@ -22,10 +22,10 @@ from cli.terminal.options import (
     dir_words,
     directory_option,
     network_option,
+    node_passphrase_option,
     now,
     overrule_option,
     parse_networks,
-    passphrase_option,
     root_key_option,
     root_passphrase_option,
     unit_of,
@@ -208,7 +208,7 @@ class _Voting:
 @yes_option
 @click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml.")
 @directory_option
-@passphrase_option
+@node_passphrase_option
 @root_passphrase_option
 def admit(
     codes: Sequence[str],

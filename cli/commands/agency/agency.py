@@ -21,7 +21,6 @@ import click
 from cli.commands.agency.agency_prompts import (
     NODE_KEYS,
     check_registrars,
-    node_passphrase,
     passphrase_for,
     registrar_option,
     registrar_options,
@@ -36,12 +35,13 @@ from cli.terminal.options import (
     FILE,
     HEX32,
     LOG_PLACE,
+    NODE_PASSPHRASE_OPTION,
     OUTPUT_FILE,
     command,
     directory_option,
     group,
+    node_passphrase_option,
     now,
-    passphrase_option,
     root_passphrase_option,
 )
 from cli.terminal.prompts import ask_new_passphrase, take_passphrase
@@ -71,19 +71,21 @@ from pledger.errors import Usage
 
 @command(
     "new",
-    "pledger agency new lyceum --title 'Wrenshire Lyceum' --ledger portfolio --url https://lyceum.example "
-    "--dir lyceum --root-key /media/stick/lyceum.key",
+    "pledger agency new lyceum --agency-title 'Wrenshire Lyceum' --ledger-name portfolio "
+    "--url https://lyceum.example --dir lyceum --root-key /media/stick/lyceum.key",
 )
 @click.argument("agency")
-@click.option("--title", required=True, help="The name by which families know the agency.")
-@click.option("--ledger", required=True, help="Name of the ledger, the same for all its agencies.")
+@click.option("--agency-title", "title", required=True, help="The name by which families know the agency.")
+@click.option(
+    "--ledger-name", "ledger", required=True, help="Name of the ledger, the same for all its agencies."
+)
 @click.option("--url", required=True, help="The URL at which the other agencies reach this node.")
 @click.option("--listen", help="Address and port to listen on. Default: taken from --url.")
 @click.option(
     "--root-key", "root_key_file", type=FILE, help="Where to write the root key; otherwise into --dir."
 )
 @directory_option
-@passphrase_option
+@node_passphrase_option
 @root_passphrase_option
 def new(
     agency: str,
@@ -108,7 +110,7 @@ def new(
         listen=listen,
         root_key_file=root_key_file,
     )
-    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
+    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True, option=NODE_PASSPHRASE_OPTION)
     root_passphrase = take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True)
     made = apply_agency(plan, passphrase, root_passphrase)
     is_on_server = made.is_root_key_on_server
@@ -134,7 +136,7 @@ def new(
     help="File with the new passphrase; otherwise the command asks for it.",
 )
 @directory_option
-@passphrase_option
+@click.option("--old-passphrase-file", "passphrase_file", type=FILE, help="File with the present passphrase.")
 def passphrase(
     files: Sequence[Path], new_passphrase_file: Path | None, directory: Path, passphrase_file: Path | None
 ) -> None:
@@ -143,10 +145,11 @@ def passphrase(
     Existing copies of the key files still open with the old passphrase.
     """
     plan = plan_passphrase_change(directory, files)
-    if files:
-        old = take_passphrase(passphrase_file, f"the keys in {plan.paths[0]}", is_root=plan.is_root)
-    else:
-        old = node_passphrase(directory, passphrase_file)
+    stored = None if files or passphrase_file else read_stored_passphrase(directory)
+    what = f"the keys in {plan.paths[0]}" if files else NODE_KEYS
+    old = stored or take_passphrase(
+        passphrase_file, what, is_root=plan.is_root, option="--old-passphrase-file"
+    )
     if new_passphrase_file is None and not output.is_attended():
         raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
     new = read_passphrase({}, new_passphrase_file) or ask_new_passphrase("New passphrase")
@@ -194,7 +197,7 @@ def passphrase(
     help="Sign the card with this key and post it, without a draft.",
 )
 @directory_option
-@passphrase_option
+@node_passphrase_option
 @root_passphrase_option
 def card(
     rotate: Sequence[str],

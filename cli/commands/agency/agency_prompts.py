@@ -12,7 +12,7 @@ import click
 
 from cli.commands.agency.node_commands import NodeCommands
 from cli.terminal import output
-from cli.terminal.options import HEX32
+from cli.terminal.options import HEX32, NODE_PASSPHRASE_OPTION
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from cli.wording.answer import Table
 from ledger.entry import Entry
@@ -81,7 +81,7 @@ def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bo
     The stored passphrase comes before the environment, which may hold the passphrase of a staff key.
     """
     stored = None if passphrase_file else read_stored_passphrase(directory)
-    return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new)
+    return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new, option=NODE_PASSPHRASE_OPTION)
 
 
 def known_node_passphrase(directory: Path, passphrase_file: Path | None) -> str | None:

@@ -24,20 +24,23 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.terminal import output
+from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
-    FOLDER,
     HEX32,
     ISO_DATE,
     LOG_PLACE,
+    NODE_PASSPHRASE_OPTION,
     OUTPUT_FILE,
     Decorated,
     about_options,
     as_folder_owner,
+    both_passphrase_options,
     command,
-    default_directory,
+    directory_option,
     home_option,
+    is_typed,
+    node_passphrase_option,
     now,
-    passphrase_option,
     unit_of,
     unit_options,
     yes_option,
@@ -56,11 +59,12 @@ from ledger.governance.events import Grant
 from ledger.origin import Place
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
-from pledger.base.files import create_file
+from pledger.base.files import create_file, is_present
 from pledger.base.system import as_typed
 from pledger.errors import Usage
 from pledger.i18n import headings, say, translated
 from pledger.workspace.store.folder import (
+    KEY_FILE,
     open_workspace,
 )
 from pledger.workspace.sync.checked_log import state_at_node
@@ -71,19 +75,14 @@ if TYPE_CHECKING:
 
 
 def agency_options(function: Decorated) -> Decorated:
-    """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
-    directory = click.Path(path_type=Path, file_okay=False, exists=True)
-    for option in (
-        click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml."),
-        click.option("--agency-dir", type=directory, default=default_directory, help="The agency directory."),
-    ):
-        function = option(function)
-    return function
+    """Add ``--dir`` and ``--node``, the options of commands for registrars."""
+    node = click.option("--node", "url", metavar="URL", help="The node's URL. Default: the URL in node.toml.")
+    return directory_option(node(function))
 
 
 @command(
     "grant",
-    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --kinds all --from "
+    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --kinds all --since "
     "2026-09-01 --until LAST_DAY",
 )
 @click.argument("key", type=HEX32)
@@ -97,13 +96,13 @@ def agency_options(function: Decorated) -> Decorated:
     "none, for a key that only confirms colleagues' actions.",
 )
 @click.option(
-    "--from", "valid_from", type=ISO_DATE, required=True, help="The first day on which the rights are valid."
+    "--since", "valid_from", type=ISO_DATE, required=True, help="The first day on which the rights are valid."
 )
 @click.option(
     "--until", "valid_until", type=ISO_DATE, required=True, help="The last day on which the rights are valid."
 )
 @agency_options
-@passphrase_option
+@node_passphrase_option
 @as_folder_owner
 def grant_command(
     key: bytes,
@@ -116,7 +115,7 @@ def grant_command(
     kinds: str,
     valid_from: datetime.date,
     valid_until: datetime.date,
-    agency_dir: Path,
+    directory: Path,
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
@@ -137,9 +136,9 @@ def grant_command(
 
     if valid_from > valid_until:
         raise Usage(
-            "--from {first_day} is after --until {last_day}", first_day=valid_from, last_day=valid_until
+            "--since {first_day} is after --until {last_day}", first_day=valid_from, last_day=valid_until
         )
-    agency = open_agency(agency_dir, url)
+    agency = open_agency(directory, url)
     unit, is_issuer = unit_of(school, issuer)
     scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
     registrar = _unlock_registrar(agency, passphrase_file)
@@ -182,13 +181,13 @@ def _advise_second_key(unit: str) -> None:
 @click.option("--until", type=ISO_DATE, required=True, help="The last day on which the rights are valid.")
 @yes_option
 @agency_options
-@passphrase_option
+@node_passphrase_option
 @as_folder_owner
 def renew_command(
     school: str | None,
     until: datetime.date,
     yes: bool,
-    agency_dir: Path,
+    directory: Path,
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
@@ -205,7 +204,7 @@ def renew_command(
     today = now().date()
     if until < today:
         raise Usage("--until {day} is in the past", until)
-    agency = open_agency(agency_dir, url)
+    agency = open_agency(directory, url)
     with output.progress() as progress:
         authority = newest_authority(agency, progress, output.remark)
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
@@ -281,13 +280,13 @@ def _show_renewed(
 @click.option("--key", "keys", type=HEX32, multiple=True, help="Only the grants of this staff key.")
 @yes_option
 @agency_options
-@passphrase_option
+@node_passphrase_option
 @as_folder_owner
 def widen_command(
     school: str | None,
     keys: tuple[bytes, ...],
     yes: bool,
-    agency_dir: Path,
+    directory: Path,
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
@@ -299,7 +298,7 @@ def widen_command(
     """
     from node.admin.grants import newest_authority, open_agency
 
-    agency = open_agency(agency_dir, url)
+    agency = open_agency(directory, url)
     with output.progress() as progress:
         authority = newest_authority(agency, progress, output.remark)
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
@@ -350,9 +349,9 @@ def _advise_widening(
     """Print the command that widens the grants, with the options that the registrar has just used."""
     options = {
         "--school": school,
-        "--agency-dir": directory,
+        "--dir": directory,
         "--node": url,
-        "--passphrase-file": passphrase_file,
+        NODE_PASSPHRASE_OPTION: passphrase_file,
     }
     words = [str(word) for option, value in options.items() if value for word in (option, value)]
     if narrow:
@@ -367,15 +366,15 @@ def _advise_widening(
     help="Mark the key's entries as suspect from this position in the log onwards.",
 )
 @agency_options
-@passphrase_option
+@node_passphrase_option
 @as_folder_owner
 def revoke_command(
-    key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
+    key: bytes, suspect_from: Place | None, directory: Path, url: str | None, passphrase_file: Path | None
 ) -> None:
     """Revoke the staff KEY. Its earlier records stay valid; a revoked key can never get rights again."""
     from node.admin.grants import open_agency, revoke_key
 
-    agency = open_agency(agency_dir, url)
+    agency = open_agency(directory, url)
     if agency.is_log_closed:
         _ban(agency, key)
         return
@@ -423,25 +422,37 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
 
 @command("list", "pledger staff list", "pledger staff list --school school-1")
 @click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
-@click.option(
-    "--agency-dir", type=FOLDER, help="The agency's directory. Use it to list the grants as a registrar."
-)
+@directory_option
 @click.option("--node", "url", metavar="URL", help="The node's URL, if it differs from the configured one.")
 @home_option
-@passphrase_option
-@as_folder_owner
+@both_passphrase_options
 def list_command(
-    school: str | None, agency_dir: Path | None, url: str | None, home: Path, passphrase_file: Path | None
+    directory: Path, home: Path, passphrase_file: Path | None, node_passphrase_file: Path | None, **typed: Any
 ) -> None:
     """List the grants and revocations of staff keys, from the node's database or the verified public log.
 
     Showing school and role needs the passphrase. Staff see them only for current rights at their own school.
+
+    If this computer has both a workspace and an agency, give --dir to list the grants as the registrar.
     """
+    is_staff = is_typed("home") or is_present(home / KEY_FILE) or not is_present(directory)
+    if is_typed("directory") or node_passphrase_file or not is_staff:
+        file = node_passphrase_file or old_passphrase_file(passphrase_file, NODE_PASSPHRASE_OPTION)
+        _list_grants(directory=directory, home=home, passphrase_file=file, **typed)
+    else:
+        _list_grants(directory=None, home=home, passphrase_file=passphrase_file, **typed)
+
+
+@as_folder_owner
+def _list_grants(
+    school: str | None, directory: Path | None, url: str | None, home: Path, passphrase_file: Path | None
+) -> None:
+    """Print the grants as the registrar in ``directory`` sees them, or else as the workspace does."""
     agency = None
-    if agency_dir:
+    if directory:
         from node.admin.grants import newest_authority, open_agency
 
-        agency = open_agency(agency_dir, url)
+        agency = open_agency(directory, url)
         target = agency.target
         with output.progress() as progress:
             authority = newest_authority(agency, progress, output.remark)
@@ -463,8 +474,8 @@ def list_command(
         if school:
             raise
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
-    if agency_dir:
-        _warn_of_keys(agency_dir, authority)
+    if directory:
+        _warn_of_keys(directory, authority)
     rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
     rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
     if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
@@ -586,12 +597,12 @@ COLUMNS = ("school", "state", "records", "records_before")
 )
 @click.option("-o", "target", type=OUTPUT_FILE, required=True, help="CSV file to write.")
 @agency_options
-@passphrase_option
+@node_passphrase_option
 def recorded_command(
     since: datetime.date,
     like: datetime.date,
     target: Path,
-    agency_dir: Path,
+    directory: Path,
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
@@ -606,7 +617,7 @@ def recorded_command(
             earlier=like,
             first=since,
         )
-    agency = open_agency(agency_dir, url)
+    agency = open_agency(directory, url)
     registrar = _unlock_registrar(agency, passphrase_file)
     with output.progress() as progress:
         counts = count_records(agency, registrar, (since, like), (today - since).days + 1, progress)

@@ -53,11 +53,11 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
     if shown:
         yield say(
             "The repair does not end these grants. Once it is applied, revoke only those that your registrar "
-            "did not make. To see schools and roles: pledger staff list --agency-dir {dir}",
+            "did not make. To see schools and roles: pledger staff list --dir {dir}",
             folder,
         )
     for grant in map(_grant_value, shown):
-        words = [grant["key"], "--suspect-from", grant["granted_at"], "--agency-dir", str(config.directory)]
+        words = [grant["key"], "--suspect-from", grant["granted_at"], "--dir", str(config.directory)]
         yield say("  {day}: pledger staff revoke {options}", day=grant["granted_on"], options=as_typed(words))
 
 
@@ -114,7 +114,8 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
             "The root key is on this server too ({path}), so the thief can undo this repair. Replace it now:",
             path,
         )
-    words = [config.agency, "--title", report.title, "--ledger", config.ledger, "--url", config.url]
+    words = [config.agency, "--agency-title", report.title]
+    words += ["--ledger-name", config.ledger, "--url", config.url]
     yield say("  1. On another computer: pledger agency new {options} --dir new-root", as_typed(words))
     yield say(
         "  2. Have the other agencies, or yours if it is the only one, sign and post this draft: "

@@ -41,7 +41,7 @@ class AuditOutcome:
 
 
 def verify_ledger(place: str, ledger_id: bytes, requirements: Requirements, dask: str | None) -> AuditOutcome:
-    """Verify the ledger at ``place``; raise `VerificationError` if the ``--since`` dossier is unusable.
+    """Verify the ledger at ``place``; raise `VerificationError` if the ``--earlier`` dossier is unusable.
 
     Signatures are checked on all cores of this machine, or on the Dask cluster at the address ``dask``.
     """
@@ -96,7 +96,7 @@ def _check_usable(place: str, old: Audit) -> None:
     )
     if is_damaged or not logs or not all(log.is_whole for log in logs):
         raise VerificationError(
-            "{path} cannot be used with --since: {problem}", path=place, problem=old.report.problems[0]
+            "{path} cannot be used with --earlier: {problem}", path=place, problem=old.report.problems[0]
         )
 
 

@@ -39,7 +39,7 @@ def _parse_person(context: click.Context, option: click.Parameter, typed: str | 
     return key or parse_code(typed)
 
 
-@command("colleagues", "pledger staff colleagues", "pledger staff colleagues --join --folder .")
+@command("colleagues", "pledger staff colleagues", "pledger staff colleagues --join --shared-folder .")
 @click.option("--join", is_flag=True, help="Print a check code that a colleague can use to add you.")
 @click.option(
     "--add", metavar="CODE|KEY", callback=_parse_person, help="Add the colleague with this check code or key."
@@ -57,7 +57,8 @@ def _parse_person(context: click.Context, option: click.Parameter, typed: str | 
     help="Stop sending data to the colleague with this check code or key.",
 )
 @click.option(
-    "--folder",
+    "--shared-folder",
+    "folder",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
     help="A shared folder that your colleagues' computers can also access.",
 )

@@ -129,14 +129,14 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
         (
             "registrar",
             say("revokes the key at once"),
-            f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
+            f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --dir DIR",
         ),
         ("you", say("create a new key on a computer that you trust"), f"pledger join INVITATION {unit}"),
         ("registrar", say("grants rights to the new key"), "pledger admit CODE"),
         (
             "you",
             say("choose the shared folder, and read your check code out to a colleague"),
-            "pledger staff colleagues --join --folder FOLDER",
+            "pledger staff colleagues --join --shared-folder FOLDER",
         ),
         (
             "colleague",

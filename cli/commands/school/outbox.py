@@ -375,7 +375,8 @@ def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
 @command("hidden", "pledger outbox hidden")
 @click.argument("named", metavar="[CASE]...", nargs=-1)
 @click.option(
-    "--keep",
+    "--unhide",
+    "keep",
     is_flag=True,
     help="Keep the hidden records and show them again: all, or the groups that you name (column CASE).",
 )
@@ -396,7 +397,7 @@ def hidden_command(session: Session, named: tuple[str, ...], keep: bool, destroy
     if destroy and (keep or not named):
         raise Usage(
             "with --destroy, name each group of hidden records to destroy (from the column CASE), and leave "
-            "out --keep"
+            "out --unhide"
         )
     erasures = erasures_of(session)
     cases = erasures.cases(named or None)

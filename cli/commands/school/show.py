@@ -189,7 +189,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
         },
         say("{path}: {kind}, record {record}", path=path, kind=record.kind, record=record.hash.hex()),
         say(
-            "To check it, type: pledger verify {path} --keys {url} --ledger {ledger}",
+            "To check it, type: pledger verify {path} --log-keys {url} --ledger {ledger}",
             path=path,
             url=url,
             ledger=ledger_id,

@@ -28,12 +28,11 @@ def agency_status(
 ) -> tuple[Section, NodeStatus | None]:
     """Return the agency's section of the status output, and its node's status if the node answers.
 
-    If the user also has a workspace, a passphrase in the option or the environment is for the staff key, so
-    only the node's stored passphrase is used.
+    If the user also has a workspace, a passphrase in the environment is for the staff key, and is not used.
     """
     here = dir_words(directory)  # before the change of user, which also changes the usual folder
     with system.as_owner(directory):
-        if has_workspace:
+        if has_workspace and passphrase_file is None:
             passphrase = read_stored_passphrase(directory)
         else:
             passphrase = known_node_passphrase(directory, passphrase_file)

@@ -10,6 +10,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
+from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
     ADDRESS,
     command,
@@ -18,6 +19,7 @@ from cli.terminal.options import (
     new_agency_options,
     now,
     passphrase_option,
+    recovery_passphrase_option,
     root_key_option,
     unit_of,
     unit_options,
@@ -79,6 +81,7 @@ AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recove
     is_flag=True,
     help="Create the recovery key for a ledger of two agencies. Its holder must belong to neither agency.",
 )
+@recovery_passphrase_option
 def join(
     invitation: str,
     school: str | None,
@@ -88,6 +91,7 @@ def join(
     wait: bool | None,
     yes: bool,
     recovery: bool,
+    recovery_passphrase_file: Path | None,
     **typed: Any,
 ) -> None:
     """Use an invitation to apply to join a ledger, as a member of school staff or as an agency.
@@ -118,9 +122,8 @@ def join(
         yes=yes,
     )
     if recovery:
-        join_dialog.join_as_recovery_holder(
-            parse_invitation(invitation), AgencyOptions(**typed), passphrase_file
-        )
+        file = recovery_passphrase_file or old_passphrase_file(passphrase_file, "--recovery-passphrase-file")
+        join_dialog.join_as_recovery_holder(parse_invitation(invitation), AgencyOptions(**typed), file)
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)

@@ -20,7 +20,16 @@ from cli.commands.start.status_section import (
     parse_status,
 )
 from cli.terminal import output
-from cli.terminal.options import command, directory_option, home_option, is_typed, now, passphrase_option
+from cli.terminal.old_names import old_passphrase_file
+from cli.terminal.options import (
+    NODE_PASSPHRASE_OPTION,
+    both_passphrase_options,
+    command,
+    directory_option,
+    home_option,
+    is_typed,
+    now,
+)
 from cli.terminal.steps import next_steps, step_lines, steps_value
 from cli.wording.answer import Part
 from ledger.errors import LedgerError
@@ -42,8 +51,10 @@ _Found: TypeAlias = tuple[str, Section, NodeStatus | None]
 @command("status", "pledger status")
 @home_option
 @directory_option
-@passphrase_option
-def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
+@both_passphrase_options
+def status(
+    home: Path, directory: Path, passphrase_file: Path | None, node_passphrase_file: Path | None
+) -> None:
     """Show the status of the node, the agencies and unsent entries, and when your rights expire.
 
     The command asks no questions and changes nothing. It shows when your rights expire only if your
@@ -56,10 +67,12 @@ def status(home: Path, directory: Path, passphrase_file: Path | None) -> None:
     if has_workspace:
         passphrase = read_passphrase(os.environ, passphrase_file)
         found["workspace"] = (say("Staff workspace {path}", home), *_workspace_status(home, passphrase))
+    elif node_passphrase_file is None:
+        node_passphrase_file = old_passphrase_file(passphrase_file, NODE_PASSPHRASE_OPTION)
     if is_present(directory) or is_typed("directory"):
         from cli.commands.start.agency_status import agency_status
 
-        examined = agency_status(directory, passphrase_file, has_workspace=has_workspace)
+        examined = agency_status(directory, node_passphrase_file, has_workspace=has_workspace)
         found["agency"] = (say("Agency folder {path}", directory), *examined)
     if found:
         _show(found)

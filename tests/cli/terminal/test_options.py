@@ -34,8 +34,6 @@ def received(path: str, monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]
     monkeypatch.setattr(command, "callback", note)
     for param in command.params:
         monkeypatch.setattr(param, "required", False)
-        if param.name == "agency_dir":
-            monkeypatch.setattr(param, "default", ".")
     return runs
 
 

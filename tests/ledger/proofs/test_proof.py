@@ -365,7 +365,7 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(mark,)).hashes
     path = tmp_path / "mark.tlog-proof"
     path.write_bytes(make_record_proof(receipt(log, 2), mark, hashes))
-    typed = ["verify", str(path), "--level", "leaf", "--keys", str(tmp_path / "keys.zip"), "--ledger"]
+    typed = ["verify", str(path), "--level", "leaf", "--log-keys", str(tmp_path / "keys.zip"), "--ledger"]
     screen = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
     assert screen.exit_code == 0
     lines = [line.split() for line in screen.stdout.splitlines()]
@@ -380,7 +380,7 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
 def test_keys_that_are_neither_dossier_nor_policy_are_refused(world: World, tmp_path: Path) -> None:
     (tmp_path / "a.tlog-proof").write_bytes(shown(world.logs["district"]))
     (tmp_path / "keys").write_bytes(b"\xff\xfe\x00")
-    typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--keys"]
+    typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--log-keys"]
     done = CliRunner().invoke(pledger, [*typed, str(tmp_path / "keys")])
     assert done.exit_code == 2 and "policy line 1" in done.stderr
 
@@ -389,9 +389,9 @@ def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) 
     """Otherwise a proof without its first line would be reported as a broken dossier."""
     cut = tmp_path / "a.tlog-proof"
     cut.write_bytes(shown(world.logs["district"]).partition(b"\n")[2])
-    typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--keys", str(cut)]
+    typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--log-keys", str(cut)]
     done = CliRunner().invoke(pledger, typed)
-    assert done.exit_code == 2 and "a whole ledger, to which --keys cannot apply" in done.stderr
+    assert done.exit_code == 2 and "a whole ledger, to which --log-keys cannot apply" in done.stderr
 
 
 def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) -> None:

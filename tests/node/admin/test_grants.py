@@ -25,11 +25,11 @@ def test_the_first_grant_needs_a_name_and_a_later_grant_changes_only_what_is_typ
             "--role=clerk",
             "--school=school-1",
             "--kinds=all",
-            "--from=2024-01-01",
+            "--since=2024-01-01",
             "--until=2099-01-01",
         ]
         staff = key(name).public_key.hex()
-        return say("staff", "grant", staff, *terms, *names, "--agency-dir", district.directory, code=code)
+        return say("staff", "grant", staff, *terms, *names, "--dir", district.directory, code=code)
 
     assert "--title" in grant("first", code=2) and "--title" in grant("first", "--town=Marlbrook", code=2)
     grant("first", "--title", SCHOOL.title, "--town", SCHOOL.town)

@@ -69,7 +69,7 @@ def test_bad_input_changes_nothing(tmp_path: Path, wrong: str) -> None:
     found_agencies(root / "var/lib/pledger")
     (tmp_path / "wrong").write_text("not the node's passphrase")
     words = {
-        "passphrase": ("district", "--passphrase-file", tmp_path / "wrong"),
+        "passphrase": ("district", "--node-passphrase-file", tmp_path / "wrong"),
         "address": ("district", "--url", "https://school.example;evil"),
         "name": ("../../etc",),
     }

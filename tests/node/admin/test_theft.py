@@ -119,8 +119,8 @@ def test_the_new_registrar_key_knows_the_schools(tmp_path: Path, nodes: Nodes) -
     nodes.serve(district)
     grant_by_command(district, "clerk")
     repair(district, *STOLEN)
-    terms = ("--role=clerk", "--school=school-1", "--kinds=all", "--from=2024-01-01", "--until=2099-01-01")
-    granted = ask("staff", "grant", key("head").public_key.hex(), *terms, "--agency-dir", district.directory)
+    terms = ("--role=clerk", "--school=school-1", "--kinds=all", "--since=2024-01-01", "--until=2099-01-01")
+    granted = ask("staff", "grant", key("head").public_key.hex(), *terms, "--dir", district.directory)
     assert granted["about"]["title"] == "Oakfield Community School"
 
 
@@ -240,7 +240,7 @@ def test_the_printed_commands_replace_a_root_key_that_was_there_too(
 def test_an_agency_that_has_left_shuts_out_a_stolen_staff_key(school: School, tmp_path: Path) -> None:
     """The ban holds at once, and after a backup from before it is restored."""
     directory = school.agency.directory
-    revoke = ("staff", "revoke", "--agency-dir", directory)
+    revoke = ("staff", "revoke", "--dir", directory)
     school.take(school.agency.grant("honest"))
     school.leave()
     (tmp_path / "backups").mkdir()

@@ -149,7 +149,7 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
     accept(district, district.grant())
     accept(district, district.enrol("anna"))
     clerk = key("district clerk").public_key.hex()
-    revoke = ("staff", "revoke", clerk, "--suspect-from", "1:2", "--agency-dir", district.directory)
+    revoke = ("staff", "revoke", clerk, "--suspect-from", "1:2", "--dir", district.directory)
     assert ask(*revoke) == ask(*revoke), "typed again, as after a kill"
     refused = answer_to(district, district.enrol("vera"))
     assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"
@@ -164,12 +164,12 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
     node = nodes.serve(district)
     accept(district, district.grant())
     node.stop()
-    revoke = ("staff", "revoke", key("district clerk").public_key.hex(), "--agency-dir", district.directory)
+    revoke = ("staff", "revoke", key("district clerk").public_key.hex(), "--dir", district.directory)
     say(*revoke, code=5)
     nodes.serve(district)
     ask(*revoke)
     at_rest(nodes)
-    assert ask("staff", "list", "--agency-dir", district.directory)["staff"][0]["revoked_at"] == "1:2"
+    assert ask("staff", "list", "--dir", district.directory)["staff"][0]["revoked_at"] == "1:2"
 
 
 @pytest.mark.slow
@@ -242,7 +242,7 @@ def test_a_passphrase_is_changed_for_the_nodes_keys_or_for_one_file(district: Ag
     words = ("agency", "passphrase", "--dir", district.directory)
     ask(*words, "--new-passphrase-file", short, code=2)
     ask(*words, code=2)
-    ask(*words, "--passphrase-file", short, "--new-passphrase-file", new, code=None)
+    ask(*words, "--old-passphrase-file", short, "--new-passphrase-file", new, code=None)
     assert {path: path.read_bytes() for path in keys.iterdir()} == before
     assert ask("agency", "passphrase", keys / "registrar.key", "--new-passphrase-file", new)["changed"]
     assert ask(*words, "--new-passphrase-file", new)["changed"] == [str(keys / "node.key")]

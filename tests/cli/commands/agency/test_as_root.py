@@ -90,8 +90,8 @@ def test_the_secrets_stay_roots_and_all_that_is_written_is_the_owners(
 def test_a_registrars_outbox_is_the_owners(server: Path, agency: Agency) -> None:
     """No node runs, so the grant waits."""
     rights = ("--role", "clerk", "--school", "s-1", "--kinds", "all", "--title", "A")
-    days = ("--from", "2026-09-01", "--until", "2036-08-31")
-    say("staff", "grant", "ab" * 32, *rights, *days, "--agency-dir", agency.directory, code=None)
+    days = ("--since", "2026-09-01", "--until", "2036-08-31")
+    say("staff", "grant", "ab" * 32, *rights, *days, "--dir", agency.directory, code=None)
     assert (agency.directory / "outbox").is_dir() and files_of_root(server) == ["district.passphrase"]
 
 

@@ -56,7 +56,7 @@ def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, in
     """Return the requests and the bytes of each command, for a registrar without the node's database."""
     sizes, answer, home = list[int](), Service._route, folder / "head"
     shutil.copytree(agency.directory, folder / "copy", ignore=shutil.ignore_patterns("data"))
-    there = ("--agency-dir", folder / "copy")
+    there = ("--dir", folder / "copy")
 
     async def counted(service: Service, request: Request) -> Response:
         response = await answer(service, request)
@@ -76,11 +76,11 @@ def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, in
         ask("staff", "list", *there)  # only the first command reads the whole log
         ask("staff", "list", "--home", home)
         other, until = key("other").public_key.hex(), ("--until", LAST_DAY + timedelta(days=1), "--yes")
-        granting = ("--school", "school-7", "--kinds", "all", "--from", "2024-01-01", *RIGHTS)
+        granting = ("--school", "school-7", "--kinds", "all", "--since", "2024-01-01", *RIGHTS)
         commands: dict[str, tuple[object, ...]] = {
             "admit": ("admit", joined["check_code"], *RIGHTS, "--yes", "--dir", there[1]),
             "join again": ("join", "--home", home),
-            "list beside the database": ("staff", "list", "--agency-dir", agency.directory),
+            "list beside the database": ("staff", "list", "--dir", agency.directory),
             "list": ("staff", "list", *there),
             "list by staff": ("staff", "list", "--home", home),
             "renew": ("staff", "renew", *until, *there),
@@ -107,14 +107,14 @@ def test_an_old_copy_of_the_database_hides_no_revocation(tmp_path: Path, nodes: 
     copy = shutil.copytree(agency.directory, tmp_path / "copy")
     nodes.serve(agency)
     accept(agency, agency.revoke())
-    assert [row["revoked_at"] for row in ask("staff", "list", "--agency-dir", copy)["staff"]] == ["1:3"]
+    assert [row["revoked_at"] for row in ask("staff", "list", "--dir", copy)["staff"]] == ["1:3"]
 
 
 @pytest.mark.slow
 def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> None:
     agency = served(tmp_path, nodes)
     own, _ = (admitted(agency, tmp_path / school, school) for school in ("school-7", "school-70"))
-    for place in (("--agency-dir", agency.directory), ("--home", tmp_path / "school-7")):
+    for place in (("--dir", agency.directory), ("--home", tmp_path / "school-7")):
         assert [row["key"] for row in ask("staff", "list", "--school", "school-7", *place)["staff"]] == [own]
         say("staff", "list", "--school", "school-8", *place, code=2)
 
@@ -130,7 +130,7 @@ def test_join_finds_a_grant_and_a_revocation(
     assert not join(agency, home)["is_admitted"]
     own = admitted(agency, home)
     assert join(agency, home)["is_admitted"]
-    ask("staff", "revoke", own, "--agency-dir", agency.directory)
+    ask("staff", "revoke", own, "--dir", agency.directory)
     wait_published(agency)
     say("join", "--home", home, code=4)
 

@@ -16,7 +16,8 @@ from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
 from tests.support.operator_commands import ask, founded, say
 
-NEW = ("agency", "new", "north", "--title", "north", "--ledger", "test", "--url", "http://127.0.0.1:1")
+NAMES = ("--agency-title", "north", "--ledger-name", "test")
+NEW = ("agency", "new", "north", *NAMES, "--url", "http://127.0.0.1:1")
 
 
 @pytest.fixture
@@ -58,7 +59,16 @@ def test_no_command_gives_root_key_and_node_the_same_passphrase(district: Agency
         ("agency", "passphrase", *here, "--new-passphrase-file", of_root),
         ("agency", "passphrase", keys / "root.key", *here, "--new-passphrase-file", of_node),
         ("agency", "passphrase", keys / "root.key", keys / "node.key", "--new-passphrase-file", of_node),
-        ("node", "restore", *here, "--root-key", keys / "root.key", "--passphrase-file", of_root, "--yes"),
+        (
+            "node",
+            "restore",
+            *here,
+            "--root-key",
+            keys / "root.key",
+            "--node-passphrase-file",
+            of_root,
+            "--yes",
+        ),
     ):
         assert "different passphrases" in say(*words, code=2), words
     assert files_in(tmp_path) == before

@@ -26,7 +26,7 @@ def test_the_registrar_hears_which_schools_have_recorded(
     today = now().date()
 
     def states(since: datetime.date, like: datetime.date, file: str) -> dict[str, tuple[str, int, int]]:
-        words = ("--since", since, "--like", like, "-o", tmp_path / file, "--agency-dir", district.directory)
+        words = ("--since", since, "--like", like, "-o", tmp_path / file, "--dir", district.directory)
         found = ask("staff", "recorded", *words)["schools"]
         return {
             school["school"]: (school["state"], school["records"], school["records_before"])

@@ -44,7 +44,7 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
     directory = new_clerk.agency.directory
 
     def warnings() -> list[bool]:
-        listed = say("staff", "list", "--agency-dir", directory)
+        listed = say("staff", "list", "--dir", directory)
         examined = say("node", "doctor", "--dir", directory, code=None)
         return ["rights end" in first_page(office), *("rights expire" in text for text in (listed, examined))]
 
@@ -55,7 +55,7 @@ def test_both_are_warned_until_the_registrar_renews(registrar: Registrar, new_cl
     assert is_notified() and not is_notified()
     registrar.grant(new_clerk, in_days(20))
     assert is_notified() and not is_notified()
-    assert "rights expire" in say("staff", "revoke", key("gone").public_key.hex(), "--agency-dir", directory)
+    assert "rights expire" in say("staff", "revoke", key("gone").public_key.hex(), "--dir", directory)
     with unlocked_office(new_clerk.home) as office:
         assert warnings() == [True] * 3
         assert len(registrar.staff("renew", "--until", in_days(40), "--yes")["renewed"]) == 1
@@ -81,9 +81,9 @@ def test_a_renewal_keeps_to_its_school_and_skips_revoked_keys(
 def test_the_registrar_sees_and_renews_what_is_not_published_yet(tmp_path: Path, nodes: Nodes) -> None:
     agency = founded(tmp_path, publish_interval_s=3600)["district"]
     nodes.serve(agency)
-    here, teacher = ("--agency-dir", agency.directory), key("teacher").public_key.hex()
+    here, teacher = ("--dir", agency.directory), key("teacher").public_key.hex()
     rights = ("--role", "clerk", "--kinds", "all", "--school", "school-1", "--title", "Oakfield")
-    ask("staff", "grant", teacher, *rights, "--from", in_days(0), "--until", in_days(20), *here)
+    ask("staff", "grant", teacher, *rights, "--since", in_days(0), "--until", in_days(20), *here)
     assert [row["key"] for row in ask("staff", "list", *here)["staff"]] == [teacher]
     renewed = ask("staff", "renew", "--until", in_days(40), "--yes", *here)["renewed"]
     assert [row["key"] for row in renewed] == [teacher]
@@ -95,7 +95,7 @@ def test_a_grant_that_begins_when_the_last_one_ends_silences_the_office(
 ) -> None:
     registrar.grant(new_clerk, in_days(20))
     rights = ("--role", "clerk", "--kinds", "all", "--school", "school-1")
-    registrar.staff("grant", new_clerk.key, *rights, "--from", in_days(21), "--until", in_days(400))
+    registrar.staff("grant", new_clerk.key, *rights, "--since", in_days(21), "--until", in_days(400))
     with unlocked_office(new_clerk.home) as office:
         assert "rights end" not in first_page(office)
 
@@ -108,7 +108,7 @@ def test_all_grants_from_another_computer_are_renewed(registrar: Registrar, agen
     aside = keys.rename(keys.with_suffix(".aside"))
     answer = registrar.staff(*renew)
     assert (len(answer["renewed"]), len(answer["left_out"])) == (0, 17)
-    assert keys.name in say("staff", "list", "--agency-dir", agency.directory)
+    assert keys.name in say("staff", "list", "--dir", agency.directory)
     aside.rename(keys)
     answer = registrar.staff(*renew)
     assert ([row["role"] for row in answer["renewed"]], answer["left_out"]) == (["class_teacher"] * 17, [])
@@ -161,7 +161,7 @@ def test_a_grant_that_is_too_narrow_is_named_and_widened_only_on_request(
     [narrow] = registrar.staff("renew", "--until", in_days(400), "--yes")["too_narrow"]
     assert narrow["key"] == teacher.key and "sport_award" in narrow["lacks"]
     assert "sport_award" not in kinds_of(teacher)
-    printed = say("staff", "list", "--agency-dir", agency.directory)
+    printed = say("staff", "list", "--dir", agency.directory)
     [advice] = (line.partition("type: pledger ")[2] for line in printed.splitlines() if "staff widen" in line)
     say(*shlex.split(advice), "--key", head.key, "--yes")
     assert "sport_award" not in kinds_of(teacher)

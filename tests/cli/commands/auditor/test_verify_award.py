@@ -59,7 +59,7 @@ class Auditor:
         """Return the verdict of the command on a file."""
         path = self.folder / "award.json"
         path.write_text(document if isinstance(document, str) else json.dumps(document))
-        words = ("--keys", self.folder / keys, "--ledger", self.world.ledger_id.hex())
+        words = ("--log-keys", self.folder / keys, "--ledger", self.world.ledger_id.hex())
         return str(ask("verify", path, *words, code=None)["verdict"])
 
 
@@ -129,7 +129,7 @@ def test_a_family_s_records_that_nobody_has_cosigned_are_incomplete(auditor: Aud
         "verify",
         path,
         path,
-        "--keys",
+        "--log-keys",
         auditor.folder / "tree",
         "--ledger",
         auditor.world.ledger_id.hex(),

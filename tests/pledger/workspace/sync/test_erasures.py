@@ -376,7 +376,7 @@ def test_a_person_decides_about_each_case(clerk: Clerk, colleague: Clerk) -> Non
         clerk.type("outbox", "hidden", "--destroy", names[five.hex()], "0" * 12, "--yes", code=2)
         assert five in stored(clerk)
         assert clerk.ask("outbox", "hidden", "--destroy", names[five.hex()], "--yes") == {"destroyed": 1}
-        assert clerk.ask("outbox", "hidden", "--keep") == {"kept": 1}
+        assert clerk.ask("outbox", "hidden", "--unhide") == {"kept": 1}
         assert UNPROVEN not in news(clerk) and marks(clerk) == ["4"] and five not in stored(clerk)
         with at_work(colleague) as session:
             erasures = erasures_of(session)
