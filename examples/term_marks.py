@@ -14,7 +14,7 @@ notice = Notice(Path(sys.argv[1]).read_bytes(), shown_on=first_day)
 school.enrol(Newcomer("p2", "Ada Byron", "10A", since=first_day, how="new"), notice=notice)
 
 term = {"school_year": f"{year}/{year + 1}", "term": "t1", "scale": "gcse", "result_type": "term"}
-marks = {"Art and design": "9", "History": "6"}
+marks = {"Art and Design": "9", "History": "6"}
 facts = [
     Fact("p2", "subject_result", {**term, "subject_title": subject, "value": mark})
     for subject, mark in marks.items()

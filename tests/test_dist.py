@@ -115,7 +115,7 @@ def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
     assert counts == "2 new, 0 recorded before"
     assert run(python, "term_marks.py", "notice.txt", cwd=program) == "0 new, 2 recorded before\n"
     marks = run(python, "changed_mark.py", cwd=program)
-    assert sorted(marks.splitlines()) == ["Art and design: 9", "History: 7"]
+    assert sorted(marks.splitlines()) == ["Art and Design: 9", "History: 7"]
     ledger_id = clerk.workspace.settings.ledger_id
     assert run(python, "audit.py", url, ledger_id, cwd=program).endswith("\nverified\n")
     check = ("sh", "check_receipt.sh", url, entry.removeprefix("entry "))

@@ -28,12 +28,9 @@ class Newcomer:
         plain = {
             "Name of the agency that runs the node": agency,
             "Name of the school": school,
-            "The school's town (Enter to skip)": "",
-            "The school's telephone number for families (Enter to skip)": "01632 960123",
             "Since when has the pupil attended this class? (YYYY-MM-DD)": str(now().date()),
             "Number of your choice": "1",
-            "Has the family been given this notice?": "y",
-            "Sign this enrolment?": "y",
+            "Has the family been given this notice, and do you want to sign these values?": "y",
             "Vote for version {version} of the roster?": "y",
             "Open a new era of {agency}'s log? This cannot be undone.": "y",
             "Join the ledger with this roster?": "y",

@@ -66,17 +66,9 @@ class Reader:
             (folder / path).mkdir(parents=True)
         shutil.copy(made["key_files"][0], folder / "media/stick/root.key")
         self.node = self.user.serve(nodes)
-        self.user.run(
-            "enrol",
-            "p1",
-            "Nadia Fernleigh",
-            "--class",
-            "10A",
-            "--notice",
-            "model",
-            "--shown-on",
-            "2026-09-01",
-        )
+        entry = ("--since", "2026-09-01", "--how", "transfer")
+        notice = ("--notice", "model", "--shown-on", "2026-09-01")
+        self.user.run("enrol", "p1", "Nadia Fernleigh", "--class", "10A", *entry, *notice)
         self.known = {
             "INVITATION": made["invitation"],
             "LEDGER_ID": made["ledger_id"],

@@ -21,7 +21,10 @@ def main(home: str, facts: str, subjects: str) -> None:
     school = Workspace(home, passphrase=os.environ["PLEDGER_PASSPHRASE"])
     marks = [
         Fact(
-            f"p{pupil:05}", "subject_result", {**TERM, "subject_title": f"{subjects}-{subject}", "value": "5"}
+            f"p{pupil:05}",
+            "subject_result",
+            {**TERM, "subject_title": f"{subjects}-{subject}", "value": "5"},
+            confirmed=["subject.new"],
         )
         for pupil in range(int(facts) // MARKS)
         for subject in range(MARKS)

@@ -80,13 +80,7 @@ def _votes_section(config: Config, here: str) -> Section:
     own = votes.own and {"votes": len(votes.own.votes), "votes_needed": votes.own.needed}
     return Section(
         value={"votes": {"own_draft": own, "other_voters": list(votes.other_voters)}},
-        lines=[
-            *(lines or [say("No roster vote is known to be in progress.")]),
-            say(
-                "Requests to join are not shown, because a request can only be looked up by the applicant's "
-                "check code."
-            ),
-        ],
+        lines=lines,
     )
 
 

@@ -1,7 +1,7 @@
 """``pledger status``: shows the status of the workspace, the agency and its node on one screen.
 
-The command asks no question, takes no lock and changes nothing. If some information is unavailable, the
-output says so.
+The command asks no question, takes no lock and changes nothing. It leaves out what needs no mention, such as
+an empty outbox. If a check fails, the output says so.
 """
 
 from __future__ import annotations
@@ -81,21 +81,18 @@ def status(
 
 
 def _show(found: dict[str, _Found]) -> None:
-    """Print each section under its heading, then the agencies once for each node."""
+    """Print each section under its heading, no line twice; then the agencies once for each node."""
     is_healthy = not any(section.needs_attention for _, section, _ in found.values())
     value: dict[str, Any] = {"healthy": is_healthy, "workspace": None, "agency": None}
     parts, nodes = list[Part](), dict[tuple[str, str], NodeStatus]()
     for name, (heading, section, node) in found.items():
         value[name] = section.value | {"agencies": node and agencies_of(node)}
-        parts += [heading, *(f"  {line}" for line in section.lines), ""]
+        lines = [f"  {line}" for line in section.lines]
+        parts += [heading, *(line for line in lines if line not in parts), ""]
         if node is not None:
             nodes[node.ledger_id, node.agency] = node
     parts += [part for node in nodes.values() for part in agency_parts(node)]
-    output.show(
-        value,
-        *parts,
-        *([] if nodes else [say("The status of the agencies is unknown, because no node could be reached.")]),
-    )
+    output.show(value, *parts)
     if not is_healthy:
         output.finish(output.INCOMPLETE)
 
@@ -170,7 +167,7 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
     ]
     return Section(
         value={"waiting": waiting, "refused": refused, "uncertified": uncertified},
-        lines=[line for count, line in lines if count] or [say("No entries are waiting to be sent.")],
+        lines=[line for count, line in lines if count],
         needs_attention=bool(waiting or refused),
     )
 
@@ -178,9 +175,7 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
 def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_reached: bool) -> Section:
     """Report when the key's rights expire. Ask the node, or use the cached answer if it is unreachable."""
     if passphrase is None:
-        return _rights_not_shown(
-            say("your passphrase is needed (use --passphrase-file or PLEDGER_PASSPHRASE)")
-        )
+        return Section(value={"rights": None})
     try:
         signer = workspace.unlock(passphrase)
         if is_reached:

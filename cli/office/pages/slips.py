@@ -5,8 +5,10 @@ The secrets of slips are only in memory, and only until the user confirms that t
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 
 from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page
@@ -15,6 +17,8 @@ from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_
 from cli.office.web.render import day
 from cli.office.web.routes import Job, Routes, kept_as
 from cli.office.web.state import Office
+from ledger.days import day_of
+from ledger.records.rights import kinds_of_role
 from pledger.i18n import family_languages, say
 from pledger.workspace.families.forms import (
     ENDED,
@@ -111,6 +115,8 @@ def _make_and_print(
     ``sort`` selects the holder and rights of an additional slip from `SORTS`. If it is empty, families that
     have activated a slip are skipped.
     """
+    if not office.has_rights:
+        office.fetch_keys(session)  # for `_details_command`
     holder, scope = SORTS[sort or "second"]
     answer, made = make_slips(session, pupils, holder=holder, scope=scope, with_further=bool(sort))
     if answer.errors:
@@ -145,7 +151,36 @@ def _make_and_print(
 def show_sheets(office: Office, request: PageRequest, printing: PrintJob) -> Answer:
     """Show the sheets for families, which the office keeps in memory."""
     languages = family_languages(office.view().record_schema)
-    return page("print.html", printing=printing, name=request.text("printing"), languages=languages)
+    return page(
+        "print.html",
+        printing=printing,
+        name=request.text("printing"),
+        languages=languages,
+        details_command=_details_command(office),
+    )
+
+
+def _details_command(office: Office) -> str:
+    """Return the registrar's command that adds the school's town and telephone; "" if no right is known.
+
+    The newest grant describes the school. So the command repeats a grant of the user, and adds no right.
+    """
+    view = office.view()
+    if not view.own_rights:
+        return ""
+    right = max(view.own_rights, key=lambda granted: granted.until)
+    has_all = set(right.kinds) == set(kinds_of_role(view.record_schema, right.role))
+    options = {
+        "--role": right.role,
+        "--issuer" if view.workspace.settings.is_issuer else "--school": right.unit,
+        "--kinds": "all" if has_all else ",".join(right.kinds or ["none"]),
+        "--since": office.today.isoformat(),
+        "--until": day_of(right.until).isoformat(),
+        "--title": office.school.title or "TITLE",
+        "--town": office.school.town or "TOWN",
+        "--telephone": office.school.telephone or "TELEPHONE",
+    }
+    return shlex.join(["pledger", "staff", "grant", right.key.hex(), *chain(*options.items())])
 
 
 @routes.post("print/{printing}", kept_as("printing", PrintJob))

@@ -77,7 +77,7 @@ def test_a_second_run_is_counted_and_nothing_is_printed(
 ) -> None:
     capfd.readouterr()
     facts = [
-        mark(child.pupil, subject=subject) for child in CLASS for subject in ("Art and design", "History")
+        mark(child.pupil, subject=subject) for child in CLASS for subject in ("Art and Design", "History")
     ]
     first = school.append(*facts[:50], facts[0])
     assert first.known == 1
@@ -491,3 +491,14 @@ def test_verify_knows_the_home_folder(tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / "false.zip").write_bytes(b"PK no dossier")
     assert pledger.verify("~/false.zip", "ab" * 32).verdict == "failed"
+
+
+def test_a_new_subject_is_signed_only_if_it_is_confirmed(clerk: Clerk, school: Workspace) -> None:
+    falconry = mark("p1", subject="Falconry")
+    assert refusal(clerk, lambda: school.append(falconry)) == [(0, "subject.new", "subject_title")]
+    [record] = school.append(mark("p1", subject="Falconry", confirmed=("subject.new",))).records
+    assert school.append(mark("p2", subject="Falconry")).records
+    change = {"subject_title": "Heraldry"}
+    [(_, code, _)] = refusal(clerk, lambda: school.correct(record.id, change, reason="entered_in_error"))
+    assert code == "subject.new"
+    assert school.correct(record.id, change, reason="entered_in_error", confirmed=[code]).records

@@ -44,8 +44,8 @@ def test_a_person_answers_four_questions_and_invents_one_passphrase(
         "PLEDGER_ROOT_PASSPHRASE": None,
         "PLEDGER_LANG": language,
     }
-    answers = ["St Mary's Trust", "Школа № 7", "Marlbrook", "", PASSPHRASE, PASSPHRASE]
-    assert warning in founder.say("init", "--url", founder.url, answers=answers)
+    answers = ["St Mary's Trust", "Школа № 7", PASSPHRASE, PASSPHRASE]
+    assert warning in founder.say("init", "--url", founder.url, "--town", "Marlbrook", answers=answers)
     [roster], _ = load_rosters(load_config(founder.directory))
     assert (roster.titles, roster.urls) == (
         {"st-marys-trust": "St Mary's Trust"},

@@ -18,7 +18,8 @@ from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
 
-ENROL = ("enrol", "p1", "Nadia Fernleigh", "--class", "10A", "--notice", "model", "--shown-on", "2026-09-01")
+NOTICE = ("--notice", "model", "--shown-on", "2026-09-01")
+ENROL = ("enrol", "p1", "Nadia Fernleigh", "--class", "10A", "--since", "2026-09-01", "--how", "new", *NOTICE)
 AWARD = ("title=Maths Challenge", "result=Gold", "date=2026-09-21")
 SCREEN_LINES = 24
 
@@ -79,13 +80,22 @@ def test_a_clerk_sees_node_outbox_and_rights_and_nothing_changes(operator: NewUs
 
 
 @pytest.mark.parametrize("passphrase", [None, "not the passphrase of this key"])
-def test_without_the_passphrase_the_rights_are_named_as_not_shown(
+def test_the_rights_need_the_passphrase_and_a_wrong_one_is_named(
     passphrase: str | None, operator: NewUser, nodes: Nodes
 ) -> None:
     clerk = hire(operator, nodes)
     clerk.environment["PLEDGER_PASSPHRASE"] = passphrase
     assert status(clerk)["workspace"]["rights"] is None
-    assert "Cannot show when your rights expire" in clerk.say("status")
+    assert ("Cannot show when your rights expire" in clerk.say("status")) == (passphrase is not None)
+
+
+def test_a_fresh_ledger_has_no_line_that_says_nothing(tmp_path: Path, nodes: Nodes) -> None:
+    user = NewUser(tmp_path / "home")
+    user.init("--school", "school-7")
+    user.serve(nodes)
+    said = user.say("status")
+    assert said.count("is accepting entries") == 1
+    assert not re.search("waiting|vote|not shown", said)
 
 
 def test_the_node_of_another_ledger_is_not_taken_for_the_own(operator: NewUser, nodes: Nodes) -> None:
