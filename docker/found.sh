@@ -30,7 +30,7 @@ make_agency() {
 start_node() {
     pledger node run --dir district >/tmp/node.log 2>&1 &
     node_pid=$!
-    until pledger node status --dir district >/dev/null 2>&1; do
+    until pledger node doctor --status --dir district >/dev/null 2>&1; do
         kill -0 "$node_pid" 2>/dev/null || { node_pid=; cat /tmp/node.log >&2; exit 1; }
         sleep 0.5
     done

@@ -116,7 +116,7 @@ run_single_agency() {
 }
 
 url() { echo "http://127.0.0.1:${port[$1]}"; }
-sequences() { pledger --json node status --url "$(url "$1")" | grep -q '"is_sequencing": true'; }
+sequences() { pledger --json node doctor --status --url "$(url "$1")" | grep -q '"is_sequencing": true'; }
 
 # clerk ARGUMENTS...: a command in the district's container
 clerk() { compose exec -T -e "PLEDGER_PASSPHRASE=the clerk of the smoke test" district pledger "$@"; }
@@ -139,7 +139,7 @@ append() {
 # holds AGENCY SIZE: the node has at least SIZE entries of the district's log
 holds() {
     local shown
-    shown=$(pledger --json node status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"trial/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
+    shown=$(pledger --json node doctor --status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"trial/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
     [ "${shown:-0}" -ge "$2" ]
 }
 
@@ -168,7 +168,7 @@ run_single_agency
 say "init and a node share one volume, and the ledger outlives its container"
 up
 for name in "${agencies[@]}"; do until_true 60 "$name does not sequence" sequences "$name"; done
-ledger=$(pledger --json node status --url "$(url district)" | field ledger_id)
+ledger=$(pledger --json node doctor --status --url "$(url district)" | field ledger_id)
 say "the interrupted founding went on: ledger $ledger"
 follow_printed_steps
 compose down >/dev/null 2>&1
@@ -176,7 +176,7 @@ up
 for name in "${agencies[@]}"; do until_true 60 "$name does not sequence in a new container" sequences "$name"; done
 ! has_said 'founds\|asks to join' || fail "a second up has founded something anew"
 append first
-size=$(pledger --json node status --url "$(url district)" | tr -d '\n ' | grep -o '"size":[0-9]*' | head -1 | cut -d: -f2)
+size=$(pledger --json node doctor --status --url "$(url district)" | tr -d '\n ' | grep -o '"size":[0-9]*' | head -1 | cut -d: -f2)
 say "the printed commands work, and a second up keeps the ledger"
 
 docker kill --signal KILL "$(compose ps -q centre)" >/dev/null

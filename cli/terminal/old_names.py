@@ -13,8 +13,19 @@ import click
 from cli.terminal import output
 from pledger.i18n import say
 
-OLD_COMMANDS: dict[str, str] = {}
+OLD_COMMANDS: dict[str, str] = {
+    "node moved": "node restore --moved",
+    "node status": "node doctor --status",
+    "outbox wait": "prove --receipt",
+    "staff backup": "workspace backup",
+    "staff colleagues": "workspace colleagues",
+    "staff lost": "workspace restore --lost",
+    "staff restore": "workspace restore",
+    "staff widen": "staff renew --widen",
+}
 """Maps the old words of a command to the words that take the same arguments now."""
+LEFT_TO_OFFICE = {"marksheets": "cli.commands.school.marksheets"}
+"""Maps each hidden command that the office replaces to its module."""
 _NODE = {"--passphrase-file": "--node-passphrase-file"}
 _RECOVERY = {"--passphrase-file": "--recovery-passphrase-file"}
 _REGISTRAR = {"--agency-dir": "--dir", **_NODE}
@@ -34,14 +45,13 @@ OLD_OPTIONS: dict[str, dict[str, str]] = {
     "repair plan": _NODE,
     "roster recovery-key": _RECOVERY,
     "roster sign": _RECOVERY,
-    "staff colleagues": {"--folder": "--shared-folder"},
     "staff grant": {"--from": "--since", **_REGISTRAR},
     "staff list": {"--agency-dir": "--dir"},
     "staff recorded": _REGISTRAR,
     "staff renew": _REGISTRAR,
     "staff revoke": _REGISTRAR,
-    "staff widen": _REGISTRAR,
     "verify": {"--since": "--earlier", "--keys": "--log-keys"},
+    "workspace colleagues": {"--folder": "--shared-folder"},
 }
 """Maps the present name of a command to its renamed options, each from the old name to the new one."""
 
@@ -53,11 +63,16 @@ def warn(old: str, new: str) -> None:
 
 def with_new_command(words: list[str]) -> list[str]:
     """Return a command line in which the command has its present name. ``words`` begins with the command."""
-    old = " ".join(words[:2])
+    if words[0] in LEFT_TO_OFFICE:
+        warn(f"pledger {words[0]}", "pledger office")
+    index = 1  # of the subcommand, which may follow the options of its group
+    while index < len(words) and words[index].partition("=")[0] in ("--json", "--lang"):
+        index += 2 if words[index] == "--lang" else 1
+    old = " ".join([words[0], *words[index : index + 1]])
     if old not in OLD_COMMANDS:
         return words
     warn(f"pledger {old}", f"pledger {OLD_COMMANDS[old]}")
-    return [*OLD_COMMANDS[old].split(), *words[2:]]
+    return [*OLD_COMMANDS[old].split(), *words[1:index], *words[index + 1 :]]
 
 
 def with_new_options(context: click.Context, words: list[str]) -> list[str]:

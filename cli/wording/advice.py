@@ -132,7 +132,7 @@ _BY_CODE: Mapping[str, Advice] = {
     "author.revoked": Advice(
         terminal=Sentence(
             "your key has been permanently revoked: type pledger outbox discard ENTRY and ask a colleague "
-            "to import the list. To get a new key, see pledger staff lost"
+            "to import the list. To get a new key, see pledger workspace restore --lost"
         ),
         page_text=Sentence("Your key has been revoked."),
         page_todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
@@ -202,8 +202,8 @@ _BY_CODE: Mapping[str, Advice] = {
 """The advice for each code of a problem. Other codes need none, because their message is enough."""
 
 _RESTORE_BACKUP = Sentence(
-    "restore your newest backup: pledger staff restore FILE. If you have no backup, create a new key and "
-    "get the names and records from a colleague: pledger staff lost"
+    "restore your newest backup: pledger workspace restore FILE. If you have no backup, create a new key and "
+    "get the names and records from a colleague: pledger workspace restore --lost"
 )
 _NOT_CONNECTED = Sentence("This computer is not connected to the agency's server yet.")
 _BY_ERROR: Mapping[type[BaseException], Advice] = {
@@ -287,8 +287,8 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
     ),
     OtherWorkspace: Advice(
         terminal=Sentence(
-            "to keep this workspace, type pledger staff backup in the other one, and pledger staff restore "
-            "here. To keep both, give one of them its own key: pledger join INVITATION --home FOLDER"
+            "to keep this workspace, type pledger workspace backup in the other one, and pledger workspace "
+            "restore here. To keep both, give one of them its own key: pledger join INVITATION --home FOLDER"
         ),
         page_text=Sentence(
             "Your key was used on another computer too, or in an older copy of this folder. Pupils who were "
@@ -356,7 +356,7 @@ def destroy_reminder(asked: AnsweredQuery) -> str:
     """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
     return say(
         "The family that gave you the access number …{ending} ({agency}) stopped sharing its records on "
-        "{day}: destroy all your notes on them, then type pledger portfolio --shared {ending} --destroyed",
+        "{day}: destroy all your notes on them, then confirm this in pledger office",
         ending=asked.ending,
         agency=asked.agency,
         day=asked.ended,

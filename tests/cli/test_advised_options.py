@@ -26,7 +26,8 @@ def said_by(command: click.Command, tree: ast.Module) -> Iterator[str]:
         statement.name: statement for statement in tree.body if isinstance(statement, ast.FunctionDef)
     }
     assert command.callback is not None
-    waiting, met = [command.callback.__name__], set[str]()
+    waiting = [command.callback.__name__]
+    met = {"_handle_shared"}  # runs only for a hidden option, and may name the options that belong to it
     while waiting:
         name = waiting.pop()
         if name in functions and name not in met:

@@ -19,15 +19,19 @@ import pytest
 
 from cli.main import pledger
 from node.directory.stored_passphrase import read_stored_passphrase
-from tests.support.advised_options import all_commands
+from tests.support.advised_options import listed_commands
 from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.memory_ledger import key
 from tests.support.new_users import LAST_DAY, NewUser
 
-COMMANDS = {path: found for path, found in all_commands().items() if not isinstance(found, click.Group)}
+COMMANDS = {path: found for path, found in listed_commands().items() if not isinstance(found, click.Group)}
 GROUPS = {
     "school": [],
-    **{name: [] for name, made in pledger.commands.items() if isinstance(made, click.Group)},
+    **{
+        name: []
+        for name, made in pledger.commands.items()
+        if isinstance(made, click.Group) and not made.hidden
+    },
 }
 for path in COMMANDS:
     GROUPS[path.split()[0] if " " in path else "school"].append(path)
@@ -152,14 +156,13 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "verify RECORD": Reader.add_award,
     "show": Reader.add_award,
     "outbox discard": lambda reader: reader.add_award("--offline"),
-    "outbox wait ENTRY": Reader.add_award,
+    "prove --receipt ENTRY": Reader.add_award,
     "admit CODE --role": lambda reader: reader.ask_to_join("CODE", "--school", "school-1"),
     "admit CODE OTHER_CODE": ask_to_join_as_agency,
     "verify dossier.zip": lambda reader: reader.type(examples_of("export")[0]),
     "roster draft lyceum": lambda reader: reader.type(examples_of("agency new")[0]),
     "agency post": restart_node,
     "node restore": prepare_restore,
-    "node moved": lambda reader: reader.node.stop(),
     "repair open --reason": restart_node,
 }
 """The start of an example, and what the person has done before."""
@@ -167,7 +170,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
 
 def in_order(paths: list[str]) -> Iterator[str]:
     """Yield the examples of some commands; those that change the ledger or stop the node come last."""
-    for path in sorted(paths, key=lambda path: path in ("admit", "staff lost", "node moved")):
+    for path in sorted(paths, key=lambda path: path in ("admit", "workspace restore")):
         yield from () if path in ELSEWHERE else examples_of(path)
 
 

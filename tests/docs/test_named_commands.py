@@ -1,4 +1,4 @@
-"""Documents, messages, help, pages and comments name only commands and options that exist."""
+"""Documents, messages, help, pages and comments name only commands and options that the help lists."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import click
 import pytest
 
 from cli.main import pledger
+from tests.support.advised_options import listed_options
 from tests.support.source_texts import ROOT
 from tools import texts
 
@@ -32,23 +33,24 @@ PROSE = re.compile(
 
 
 def missing(text: str) -> Iterator[str]:
-    """Yield each command and option that a text names and that nobody can type."""
+    """Yield each command and option that a text names and that no help lists."""
     for words, options in NAMED.findall(text):
         made: click.Command = pledger
         names = words.split()
         for place, name in enumerate(names, 1):
             if not isinstance(made, click.Group):
                 break
-            if name not in made.commands:
+            if name not in made.commands or made.commands[name].hidden:
                 yield from [] if PROSE.fullmatch(name) else [" ".join(names[:place])]
                 break
             made = made.commands[name]
-        known = {"--help", *(option for param in made.params for option in param.opts)}
+        known = listed_options(made)
         yield from (f"{words} {option}" for option in options.split() if option not in known)
 
 
 def test_no_file_names_a_command_that_was_removed() -> None:
     found = {path.relative_to(ROOT).as_posix(): set(missing(path.read_text("utf-8"))) for path in FILES}
+    del found["cli/commands/school/marksheets.py"]  # a hidden command has its own help
     assert {name: commands for name, commands in found.items() if commands} == {}
 
 
@@ -59,6 +61,9 @@ def test_no_file_names_a_command_that_was_removed() -> None:
         ("With `staff undo` it is as before.", ["staff undo"]),
         ("pledger\n    staff undo takes it back", ["staff undo"]),
         ("Type pledger outbox list --undo.", ["outbox list --undo"]),
+        ("Type pledger staff backup.", ["staff backup"]),
+        ("Type pledger marksheets save.", ["marksheets"]),
+        ("Type pledger portfolio --shared.", ["portfolio --shared"]),
         ("pledger alone says what to do; `pledger outbox list --help` says more", []),
     ],
 )

@@ -25,9 +25,7 @@ _IN_WORDS = re.compile(
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
     r"|Give your public key to the registrar"
 )
-_LOOKS = re.compile(
-    r"pledger (?:node doctor|node status|office|outbox list|staff list|show|log|status)\b|.*--help"
-)
+_LOOKS = re.compile(r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help")
 """Commands that change nothing. The operator runs the doctor again anyway."""
 _NOT_DRILLED = re.compile(r"(?m)^.*(?:TweetNaCl.*|not compared: .*|The root key is not in.*(?:\n  \d\. .*)*)")
 """Lines that name commands for other cases. The drill needs no npm, and its root keys are never stolen."""

@@ -24,7 +24,7 @@ QUESTIONS = (
     "invite --dir district",
     "kinds",
     "log",
-    "node status --dir district",
+    "node doctor --status --dir district",
     "outbox list",
     "portfolio p1",
     "pupils",

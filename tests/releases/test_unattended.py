@@ -100,7 +100,7 @@ def test_the_nightly_lines_of_a_feed_sign_marks(tmp_path: Path) -> None:
         run(f"import - --dry-run --save-reading maths-10.json {settings}", table)
         run(MOODLE_FEED, table)
 
-        people.ask("staff", "colleagues")
+        people.ask("workspace", "colleagues")
         records = people.ask("portfolio", "p1")["records"]
         subjects = {record["fields"].get("subject_title") for record in records}
         assert {"French", "Biology", "Mathematics"} <= subjects
@@ -115,7 +115,7 @@ def connect_feed(people: People, feed: NewUser) -> None:
     people.ask("admit", code, *rights, "--yes", "--dir", "district")
     people.ask("subjects", "--add", "French", "--add", "Biology", "--add", "Mathematics")
     Path("drive").mkdir()
-    feed.ask("staff", "colleagues", "--join", "--shared-folder", "drive")
-    people.ask("staff", "colleagues", "--add", code, "--shared-folder", "drive")
+    feed.ask("workspace", "colleagues", "--join", "--shared-folder", "drive")
+    people.ask("workspace", "colleagues", "--add", code, "--shared-folder", "drive")
     for computer in (feed, people.user, feed):  # the last two pass the class register on
-        computer.ask("staff", "colleagues")
+        computer.ask("workspace", "colleagues")

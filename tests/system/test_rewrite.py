@@ -146,7 +146,7 @@ def test_the_monitor_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
 def test_the_witness_alone_catches_the_rewrite(rewrite: Rewrite) -> None:
     district, demand = rewrite.district, ("--witnesses", rewrite.policy)
     wait_for(lambda: "notary: the witness has cosigned another history" in refusal(district), "the refusal")
-    assert "notary does not cosign" in say("node", "status", "--url", district.url)
+    assert "notary does not cosign" in say("node", "doctor", "--status", "--url", district.url)
     assert problems(verified(district, district.url, *demand)) == {("log.unwitnessed", "test/district/1")}
     assert verified(district, rewrite.kept / "yesterday.zip", *demand)["verdict"] == "verified"
 

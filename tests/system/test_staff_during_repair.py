@@ -133,11 +133,11 @@ def test_an_entry_reads_forked_until_the_repair_and_then_verifies_at_its_new_pla
 
 
 def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town, tmp_path: Path) -> None:
-    backup = clerk_in(town).ask("staff", "backup", tmp_path)["backup"]
+    backup = clerk_in(town).ask("workspace", "backup", tmp_path)["backup"]
     fork(town)
     open_era(town)
     restored = Clerk(town.district, "clerk", tmp_path / "new computer")
-    assert restored.ask("staff", "restore", backup)["entries"] == 1
+    assert restored.ask("workspace", "restore", backup)["entries"] == 1
     assert restored.workspace.target().log.name == SECOND
 
 
@@ -157,7 +157,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
         checked = clerk.ask("verify", proof, *ledger, "--log-keys", dossier, "--level", "certified")
         assert checked["verdict"] == "verified", checked
-        waited = clerk.ask("outbox", "wait", entry, "-o", tmp_path / "waited", "--timeout", "1")
+        waited = clerk.ask("prove", "--receipt", entry, "-o", tmp_path / "waited", "--timeout", "1")
         assert waited["certified"]
 
 
@@ -205,7 +205,9 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     at_rest(town.nodes)
     assert rows()[made["key"]]["granted_at"].startswith("2:")
     assert rows()[clerk_in(town).key]["granted_at"].startswith("1:")
-    lost = environment.ask("staff", "lost", "--since", "2026-01-01", "--key", clerk_in(town).key)
+    lost = environment.ask(
+        "workspace", "restore", "--lost", "--since", "2026-01-01", "--key", clerk_in(town).key
+    )
     assert lost["suspect_from"].startswith("1:")
     ask("staff", "revoke", made["key"], "--dir", directory)
     at_rest(town.nodes)

@@ -88,9 +88,9 @@ def test_the_office_imports_signs_saves_and_checks(windows: Windows, dossier: Pa
 
 def test_a_backup_brings_the_class_to_a_new_workspace(windows: Windows) -> None:
     (windows.profile / "Моя флешка").mkdir()
-    windows.ask("staff", "backup", "Моя флешка")
+    windows.ask("workspace", "backup", "Моя флешка")
     home = ("--home", PROFILE / "Новый компьютер")
-    windows.ask("staff", "restore", "Моя флешка", *home)
+    windows.ask("workspace", "restore", "Моя флешка", *home)
     assert {pupil["name"] for pupil in windows.ask("pupils", *home)["pupils"]} == set(CLASS)
 
 

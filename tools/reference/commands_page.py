@@ -57,7 +57,8 @@ def _command(path: str, command: click.Command, language: Language) -> Iterator[
     if isinstance(command, click.Group):
         yield from texts
         for name, below in command.commands.items():
-            yield from _command(f"{path} {name}", below, language)
+            if not below.hidden:
+                yield from _command(f"{path} {name}", below, language)
         return
     context = click.Context(command)
     arguments = [param.make_metavar(context) for param in command.params if isinstance(param, click.Argument)]

@@ -1,4 +1,4 @@
-"""The registrar's commands of ``pledger staff``: grant, renew, widen, revoke, list and recorded.
+"""The registrar's commands of ``pledger staff``: grant, renew, revoke, list and recorded.
 
 ``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
 
@@ -6,8 +6,7 @@ The command reads only the public log, and opens no record of a child. An entry 
 number of records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So
 the result is an estimate, and says nothing about a pupil, class or mark.
 
-This module is loaded with the whole group. The commands import ``node.admin`` when they run, so that the
-commands of staff load no server code.
+The commands import ``node.admin`` when they run, so that ``staff list`` loads no server code for a clerk.
 """
 
 from __future__ import annotations
@@ -35,8 +34,10 @@ from cli.terminal.options import (
     about_options,
     as_folder_owner,
     both_passphrase_options,
+    check_mode,
     command,
     directory_option,
+    group,
     home_option,
     is_typed,
     node_passphrase_option,
@@ -176,16 +177,26 @@ def _advise_second_key(unit: str) -> None:
     )
 
 
-@command("renew", "pledger staff renew --until LAST_DAY")
+@command("renew", "pledger staff renew --until LAST_DAY", "pledger staff renew --widen --school school-12")
 @click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
-@click.option("--until", type=ISO_DATE, required=True, help="The last day on which the rights are valid.")
+@click.option("--until", type=ISO_DATE, help="The last day on which the rights are valid.")
+@click.option(
+    "--widen",
+    is_flag=True,
+    help="Instead of --until: extend old grants to all kinds of records that their role may read now.",
+)
+@click.option(
+    "--key", "keys", type=HEX32, multiple=True, help="With --widen: only the grants of this staff key."
+)
 @yes_option
 @agency_options
 @node_passphrase_option
 @as_folder_owner
 def renew_command(
     school: str | None,
-    until: datetime.date,
+    until: datetime.date | None,
+    widen: bool,
+    keys: tuple[bytes, ...],
     yes: bool,
     directory: Path,
     url: str | None,
@@ -196,19 +207,29 @@ def renew_command(
     If a key has several grants at a school, the grants that expire last are renewed. Revoked keys, void
     grants and grants that expired more than 30 days ago are skipped. First revoke the keys of staff who have
     left.
+
+    --widen is for grants of all kinds. In release 0.1.0 they covered only the kinds that a role writes, so a
+    head teacher could not read marks. A change of the record schema can also leave them incomplete. The role
+    and the expiry date stay the same. Grants of no kinds, or of a list of kinds, do not change.
     """
     from cli.commands.agency.agency_prompts import warn_of_ending_rights
     from node.admin.grants import newest_authority, open_agency
     from node.admin.renewal import plan_renewal, unread_keys
 
+    check_mode("widen", own=("keys",), shared=("school", "yes", "directory", "url", "passphrase_file"))
+    if until is None and not widen:
+        raise Usage("give the last day of the renewed rights with --until")
     today = now().date()
-    if until < today:
+    if until is not None and until < today:
         raise Usage("--until {day} is in the past", until)
     agency = open_agency(directory, url)
     with output.progress() as progress:
         authority = newest_authority(agency, progress, output.remark)
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
     grants = _grants_at(school, authority, scopes)
+    if until is None:
+        _widen(agency, registrar, grants, keys, yes=yes)
+        return
     plan = plan_renewal(grants, today, until)
     if plan.due:
         rows = [(one.key.hex()[:16], one.scope.unit, one.scope.role, one.last_day) for one in plan.due]
@@ -275,34 +296,15 @@ def _show_renewed(
     )
 
 
-@command("widen", "pledger staff widen", "pledger staff widen --school school-12")
-@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
-@click.option("--key", "keys", type=HEX32, multiple=True, help="Only the grants of this staff key.")
-@yes_option
-@agency_options
-@node_passphrase_option
-@as_folder_owner
-def widen_command(
-    school: str | None,
-    keys: tuple[bytes, ...],
+def _widen(
+    agency: AgencyDirectory,
+    registrar: SigningKey,
+    grants: Sequence[StaffGrant],
+    keys: Sequence[bytes],
+    *,
     yes: bool,
-    directory: Path,
-    url: str | None,
-    passphrase_file: Path | None,
 ) -> None:
-    """Extend old grants made with --kinds all to the kinds of records that their role may read now.
-
-    In release 0.1.0, --kinds all covered only the kinds that a role writes, so a head teacher could not read
-    marks. A change of the record schema can also leave grants incomplete. The role and the expiry date stay
-    the same. Grants made with --kinds none, or with a list of kinds, do not change.
-    """
-    from node.admin.grants import newest_authority, open_agency
-
-    agency = open_agency(directory, url)
-    with output.progress() as progress:
-        authority = newest_authority(agency, progress, output.remark)
-    registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
-    grants = _grants_at(school, authority, scopes)
+    """Add the missing kinds of records to the grants of some keys, or without ``keys`` to all grants."""
     if unknown := set(keys).difference(grant.key for grant in grants):
         raise Usage(
             "no grant for the key {key} was found: pledger staff list shows the keys", min(unknown).hex()
@@ -355,7 +357,9 @@ def _advise_widening(
     }
     words = [str(word) for option, value in options.items() if value for word in (option, value)]
     if narrow:
-        output.remark(say("To add the missing kinds, type: pledger staff widen {options}", as_typed(words)))
+        output.remark(
+            say("To add the missing kinds, type: pledger staff renew --widen {options}", as_typed(words))
+        )
 
 
 @command("revoke", "pledger staff revoke KEY")
@@ -647,4 +651,14 @@ def _state(count: int, before: int) -> Sentence:
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
 
 
-COMMANDS = [grant_command, renew_command, widen_command, revoke_command, list_command, recorded_command]
+COMMANDS = [
+    group(
+        "staff",
+        "List, grant and revoke the rights of staff.",
+        grant_command,
+        renew_command,
+        revoke_command,
+        list_command,
+        recorded_command,
+    )
+]

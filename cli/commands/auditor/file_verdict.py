@@ -35,8 +35,8 @@ _UNVERIFIABLE = (
     (
         rb"pledger/workspace-backup/",
         Sentence(
-            "{path} is the backup of a workspace: pledger staff restore checks it, and changes nothing if "
-            "it is damaged"
+            "{path} is the backup of a workspace: pledger workspace restore checks it, and changes nothing "
+            "if it is damaged"
         ),
     ),
     (

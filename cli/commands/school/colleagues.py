@@ -1,4 +1,4 @@
-"""``pledger staff colleagues``: sets up the exchange with colleagues on a computer without the office."""
+"""``pledger workspace colleagues``: sets up the exchange with colleagues on a computer without the office."""
 
 from __future__ import annotations
 
@@ -39,7 +39,9 @@ def _parse_person(context: click.Context, option: click.Parameter, typed: str | 
     return key or parse_code(typed)
 
 
-@command("colleagues", "pledger staff colleagues", "pledger staff colleagues --join --shared-folder .")
+@command(
+    "colleagues", "pledger workspace colleagues", "pledger workspace colleagues --join --shared-folder ."
+)
 @click.option("--join", is_flag=True, help="Print a check code that a colleague can use to add you.")
 @click.option(
     "--add", metavar="CODE|KEY", callback=_parse_person, help="Add the colleague with this check code or key."

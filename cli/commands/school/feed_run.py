@@ -79,7 +79,7 @@ def run_and_report(
         output.remark(
             say(
                 "No clerk will see the rows that this automatic import could not sign. To add a clerk as a "
-                "colleague, see pledger staff colleagues --help."
+                "colleague, see pledger workspace colleagues --help."
             )
         )
     output.finish(code)

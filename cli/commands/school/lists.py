@@ -34,7 +34,7 @@ def pupils_command(session: Session, words: tuple[str, ...]) -> None:
         if everybody
         else say(
             "The class register on this computer is empty. If a colleague has enrolled the pupils, see "
-            "pledger staff colleagues --help; otherwise see pledger enrol --help"
+            "pledger workspace colleagues --help; otherwise see pledger enrol --help"
         )
     )
     table = Table(columns=headings(["local_id", "name", "class", "state"]), rows=rows)

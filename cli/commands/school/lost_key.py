@@ -1,4 +1,4 @@
-"""``pledger staff lost``: lists the steps after a forgotten passphrase or a stolen computer.
+"""``pledger workspace restore --lost``: lists the steps after a forgotten passphrase or a stolen computer.
 
 Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
 The key is permanently revoked, and a new key gets the rights. Entries from before the loss stay valid;
@@ -12,15 +12,7 @@ import datetime
 from collections.abc import Sequence
 from pathlib import Path
 
-import click
-
 from cli.terminal import output
-from cli.terminal.options import (
-    HEX32,
-    ISO_DATE,
-    command,
-    home_option,
-)
 from cli.wording.answer import Table
 from ledger.errors import LedgerError
 from pledger.errors import Usage
@@ -35,21 +27,8 @@ from pledger.workspace.store.outbox import count_unsent
 from pledger.workspace.sync.lost_key import SuspectEntries, find_suspect_entries
 
 
-@command(
-    "lost",
-    "pledger staff lost",
-    "pledger staff lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
-)
-@click.option("--key", type=HEX32, help="The lost public key. Default: the key of this workspace.")
-@click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
-@click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
-@home_option
-def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool, home: Path) -> None:
-    """Show what to do if you have forgotten a passphrase, or a computer with a key is lost or stolen.
-
-    No passphrase is needed. With --since the command searches the node's log for the point from which the
-    key's entries are suspect.
-    """
+def report_loss(home: Path, key: bytes | None, since: datetime.date | None, *, set_aside: bool) -> None:
+    """Show the steps after the loss of a key, by default the workspace's own. No passphrase is needed."""
     workspace = open_workspace(home)
     own_key = workspace.public_key()
     lost = key or own_key
@@ -136,12 +115,12 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
         (
             "you",
             say("choose the shared folder, and read your check code out to a colleague"),
-            "pledger staff colleagues --join --shared-folder FOLDER",
+            "pledger workspace colleagues --join --shared-folder FOLDER",
         ),
         (
             "colleague",
             say("enters your code, which sends the pupils' names and records to your new key"),
-            "pledger staff colleagues --add CODE",
+            "pledger workspace colleagues --add CODE",
         ),
         (
             "you",
@@ -149,6 +128,3 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
             "pledger import LIST --again ...",
         ),
     )
-
-
-COMMANDS = [lost_command]

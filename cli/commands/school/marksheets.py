@@ -142,6 +142,10 @@ def sign_command(session: Session, files: tuple[Path, ...], **options: bool) -> 
 
 COMMANDS = [
     group(
-        "marksheets", "Save marksheets for teachers, and sign the returned ones.", save_command, sign_command
+        "marksheets",
+        "Save marksheets for teachers, and sign the returned ones.",
+        save_command,
+        sign_command,
+        hidden=True,
     )
 ]

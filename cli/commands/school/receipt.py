@@ -1,4 +1,4 @@
-"""``pledger outbox wait``: waits until a quorum of agencies has cosigned a checkpoint that covers an entry.
+"""``pledger prove --receipt``: waits until a quorum of agencies has cosigned an entry's checkpoint.
 
 All keys are proven from the ledger id: the id proves the rosters, the rosters have the root keys, the root
 keys sign the cards, and the cards have the keys of the log and the witnesses. So the command needs no
@@ -12,10 +12,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-import click
-
 from cli.terminal import output
-from cli.terminal.options import HEX32, OUTPUT_FILE, command, home_option
+from cli.terminal.options import HEX32
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import parse_proof
@@ -38,32 +36,10 @@ TIMEOUT_S = 60.0
 PROOF_BYTES_MAX = 2 * 1024 * 1024
 
 
-@command(
-    "wait",
-    "pledger outbox wait ENTRY -o award.tlog-proof",
-    "pledger outbox wait award.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger LEDGER_ID",
-)
-@click.argument("entry", metavar="ENTRY|FILE")
-@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="The file in which to save the receipt.")
-@click.option(
-    "--timeout",
-    "timeout_s",
-    type=float,
-    default=TIMEOUT_S,
-    show_default=True,
-    help="How long to wait, in seconds.",
-)
-@click.option("--node", "url", help="The URL of the agency's node. Default: the workspace's node.")
-@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Default: the workspace's ledger.")
-@home_option
-def wait(
+def save_receipt(
     entry: str, target: Path, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
 ) -> None:
-    """Wait until enough agencies have cosigned an entry, and save the certified receipt.
-
-    ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
-    may also be the output file.
-    """
+    """Wait until enough agencies have cosigned an entry, and save the certified receipt."""
     node = None
     if url is None or ledger_id is None:
         workspace = open_workspace(home)
@@ -85,9 +61,6 @@ def wait(
     output.show(_receipt_value(place, entry_id, target), *_receipt_lines(place, roster, target))
     if not place.is_certified and len(roster.agencies) > 1:
         output.finish(output.INCOMPLETE)
-
-
-COMMANDS = [wait]
 
 
 def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
@@ -157,8 +130,8 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
             missing=missing,
         ),
         say(
-            "the uncertified receipt is saved in {path}; to keep waiting, type: pledger outbox wait {path} "
-            "-o {path}",
+            "the uncertified receipt is saved in {path}; to keep waiting, type: pledger prove --receipt "
+            "{path} -o {path}",
             target,
         ),
     ]

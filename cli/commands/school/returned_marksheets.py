@@ -1,4 +1,4 @@
-"""Signs returned marksheets in the terminal, for ``pledger marksheets sign`` and ``pledger import``."""
+"""Signs returned marksheets in the terminal, for ``pledger import``."""
 
 from __future__ import annotations
 

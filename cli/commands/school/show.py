@@ -14,6 +14,7 @@ from typing import Any
 
 import click
 
+from cli.commands.school.receipt import TIMEOUT_S, save_receipt
 from cli.commands.school.record_text import (
     change_text,
     change_value,
@@ -23,8 +24,16 @@ from cli.commands.school.record_text import (
     record_value,
 )
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, HEX32, OUTPUT_FILE, command, home_option
-from cli.terminal.prompts import update_receipts, with_session
+from cli.terminal.options import (
+    ADDRESS,
+    HEX32,
+    OUTPUT_FILE,
+    check_mode,
+    command,
+    home_option,
+    passphrase_option,
+)
+from cli.terminal.prompts import open_session, update_receipts, with_session
 from cli.wording.answer import Table
 from ledger.days import hour_text
 from ledger.errors import Malformed
@@ -124,29 +133,77 @@ def show_command(session: Session, name: str) -> None:
     )
 
 
-@command("prove", "pledger prove RECORD -o award.json")
-@click.argument("name", metavar="RECORD")
+@command(
+    "prove",
+    "pledger prove RECORD -o award.json",
+    "pledger prove --receipt ENTRY -o award.tlog-proof",
+    "pledger prove --receipt award.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 "
+    "--ledger LEDGER_ID",
+)
+@click.argument("name", metavar="RECORD|ENTRY|FILE")
 @click.option(
     "-o",
     "--output",
     "path",
     type=OUTPUT_FILE,
     required=True,
-    help="File to write; it is never overwritten.",
+    help="File to write. Only --receipt overwrites an existing file.",
 )
 @click.option(
     "--for-family",
     is_flag=True,
     help="Include the pupil's pseudonym, to prove to the family what the log contains.",
 )
-@with_session
-def prove_command(session: Session, name: str, path: Path, *, for_family: bool) -> None:
+@click.option(
+    "--receipt",
+    "is_receipt",
+    is_flag=True,
+    help="Wait until enough agencies have cosigned an entry, and save the certified receipt.",
+)
+@click.option(
+    "--timeout",
+    "timeout_s",
+    type=float,
+    default=TIMEOUT_S,
+    show_default=True,
+    help="How long to wait, in seconds.",
+)
+@click.option("--node", "url", help="The URL of the agency's node. Default: the workspace's node.")
+@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Default: the workspace's ledger.")
+@home_option
+@passphrase_option
+def prove_command(
+    name: str,
+    path: Path,
+    for_family: bool,
+    is_receipt: bool,
+    timeout_s: float,
+    url: str | None,
+    ledger_id: bytes | None,
+    home: Path,
+    passphrase_file: Path | None,
+) -> None:
     """Save a proof of one record for a third party. It contains the record's shareable fields, a Merkle proof
     and the receipt.
 
     The proof contains no name and no pseudonym. The recipient checks it with pledger verify. If this kind of
     record may be shown to anybody, the node also signs the proof, so that digital wallets can use it.
+
+    --receipt saves only the receipt of ENTRY or FILE, and needs no passphrase; --timeout, --node and --ledger
+    belong to it.
+
+    ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
+    may also be the output file.
     """
+    check_mode("is_receipt", own=("timeout_s", "url", "ledger_id"), shared=("name", "path", "home"))
+    if is_receipt:
+        save_receipt(name, path, timeout_s, url, ledger_id, home)
+    else:
+        with open_session(home, passphrase_file) as session:
+            _save_proof(session, name, path, for_family=for_family)
+
+
+def _save_proof(session: Session, name: str, path: Path, *, for_family: bool) -> None:
     update_receipts(session)
     stored, record = _find(session, name.lower())
     if record is None:

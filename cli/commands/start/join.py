@@ -152,8 +152,8 @@ def _join_as_staff(
             standing = fetch_key_status(workspace, node, progress, output.remark)
         if standing == "revoked":
             raise Conflict(
-                "the key in {home} has been permanently revoked. For the next steps, type: pledger staff "
-                "lost",
+                "the key in {home} has been permanently revoked. For the next steps, type: pledger "
+                "workspace restore --lost",
                 home,
             )
         is_granted = standing == "granted"

@@ -1,7 +1,7 @@
 """Keeps a receipt's state the same in all commands.
 
-``pledger outbox wait`` has no passphrase, so it cannot store a certified receipt in the encrypted outbox. The
-command leaves an empty file instead, and the next command that shows receipts fetches and checks them.
+``pledger prove --receipt`` has no passphrase, so it cannot store a certified receipt in the encrypted outbox.
+The command leaves an empty file instead, and the next command that shows receipts fetches and checks them.
 """
 
 from __future__ import annotations

@@ -99,7 +99,9 @@ def test_a_wrong_certificate_is_explained_and_a_private_authority_is_trusted(
         for context, port in zip(contexts.values(), free_ports(len(contexts)), strict=True):
             pages.enter_context(WebPages(port, body=STATUS, media_type="application/json", tls=context))
             url = f"https://localhost:{port}"
-            commands += [["node", "status", "--url", url, "--lang", language] for language in ("en", "ru")]
+            commands += [
+                ["node", "doctor", "--status", "--url", url, "--lang", language] for language in ("en", "ru")
+            ]
         answers = iter(run_trusting(tmp_path, commands))
     for case, words in WRONG.items():
         for word in words:

@@ -13,10 +13,10 @@ from click.testing import CliRunner, Result
 from cli.main import pledger
 from cli.terminal import output
 from pledger.i18n import current
-from tests.support.advised_options import all_commands
+from tests.support.advised_options import all_commands, listed_commands
 
 GROUPS = [
-    path for path, found in all_commands().items() if isinstance(found, click.Group) and not found.epilog
+    path for path, found in listed_commands().items() if isinstance(found, click.Group) and not found.epilog
 ]
 """The groups that do nothing by themselves."""
 COMMANDS = [path for path, found in all_commands().items() if not isinstance(found, click.Group)]
@@ -58,6 +58,30 @@ def test_a_common_option_works_before_and_after_each_command(
                 assert (done.exit_code, received) == (output.USAGE, []) and option in done.stderr
             else:
                 assert [run[option] for run in received] == (value or [True]), done.output
+
+
+@pytest.mark.parametrize(
+    ("line", "problem"),
+    [
+        ("node doctor --status --notify", "--notify does not apply with --status"),
+        ("node restore --moved --check", "--check does not apply with --moved"),
+        ("node restore --yes", "give --dir"),
+        ("prove abcdef -o proof --receipt --for-family", "--for-family does not apply with --receipt"),
+        ("prove abcdef -o proof --timeout 60", "--timeout applies only with --receipt"),
+        ("staff renew --widen --until 2099-01-01", "--until does not apply with --widen"),
+        (f"staff renew --until 2099-01-01 --key {'a' * 64}", "--key applies only with --widen"),
+        ("staff renew", "with --until"),
+        ("workspace restore . --lost", "FILE does not apply with --lost"),
+        ("workspace restore . --set-aside", "--set-aside applies only with --lost"),
+        ("workspace restore", "give the backup's file"),
+    ],
+)
+def test_options_of_different_modes_are_refused(
+    line: str, problem: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PLEDGER_DIR", str(tmp_path))
+    done = typed(*line.split())
+    assert done.exit_code == output.USAGE and problem in done.stderr
 
 
 @pytest.mark.parametrize("path", ["append"])

@@ -41,7 +41,7 @@ class Stopped:
             self.restore,
             ("node", "restore", "--root-key", root_key, *here),
             ("repair", "--reason", "restored", *here),
-            ("node", "moved", *here),
+            ("node", "restore", "--moved", *here),
         ]
 
     def is_unchanged(self) -> bool:

@@ -70,7 +70,7 @@ class Server:
         """Return the surfaces that show nothing wrong."""
         here = ("--dir", self.agency.directory)
         self.agency.change_config("notify = []", 'notify = ["true"]')
-        status = ask("node", "status", "--url", self.agency.url)
+        status = ask("node", "doctor", "--status", "--url", self.agency.url)
         with noted_as_running(self.node.config.data, self.node.process):
             verdicts = {
                 "doctor": ask("node", "doctor", *here, "--notify", code=None)["healthy"],
@@ -234,11 +234,11 @@ def test_all_count_the_entries_that_a_repair_has_kept(
         net.wait_for(lambda: certified(net, SECOND), 120)
         server = Server(net.agencies[OWNER], net.peers[OWNER].node)
         reach(server, monkeypatch)
-        status = ask("node", "status", "--url", server.agency.url)
+        status = ask("node", "doctor", "--status", "--url", server.agency.url)
         count = status["entries"]
         assert count > status["size"]
         assert re.search(rf"this node</span></th>\s*<td>{count}<", server.get("/status/en").body.decode())
-        assert f": {count} entries" in say("node", "status", "--url", server.agency.url)
+        assert f": {count} entries" in say("node", "doctor", "--status", "--url", server.agency.url)
         [row] = [row for row in agencies_of(parse_status(status)) if row["agency"] == OWNER]
         assert row["entries"] == row["certified"] == count
         assert re.findall(rf'entries\w*{{log="{SECOND}"}} (\d+)', server.metrics()) == [str(count)] * 3

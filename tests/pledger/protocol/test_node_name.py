@@ -73,7 +73,7 @@ def test_an_answer_counts_for_the_node_that_gave_it(
             is_behind_others(sport.config())
         join = ("join", district.invitation, "--school", "school-7", "--home", tmp_path / "newcomer")
         assert "as the address of district, but" in say(*join, code=1)
-        assert CAUSE in say("node", "status", "--dir", district.directory, code=5)
+        assert CAUSE in say("node", "doctor", "--status", "--dir", district.directory, code=5)
 
         found = ask("watch", tmp_path / "watched", district.invitation, code=3)
         assert found["nodes"] == [sport.url] and CAUSE in str(found["observations"])

@@ -114,7 +114,10 @@ def test_the_settings_lead_root_to_no_other_folder(server: Path, agency: Agency)
     settings = agency.directory / "node.toml"
     lines = (line for line in settings.read_text().splitlines() if not line.startswith("data ="))
     settings.write_text("\n".join([f'data = "{server}/etc"', *lines]))
-    for words in (backup_words(server, agency), ("node", "moved", "--yes", "--dir", agency.directory)):
+    for words in (
+        backup_words(server, agency),
+        ("node", "restore", "--moved", "--yes", "--dir", agency.directory),
+    ):
         assert "not as root" in say(*words, code=output.UNREACHABLE)
     assert os.listdir(server / "etc") == ["shadow"]
 

@@ -252,7 +252,7 @@ def test_a_moved_node(agency: Agency, nodes: Nodes) -> None:
     move_to_another_path(agency)
     nodes.serve(agency)
     with ending("moved", agency) as remedy:
-        remedy.type("pledger node moved", nodes)
+        remedy.type("pledger node restore --moved", nodes)
 
 
 @pytest.mark.slow

@@ -162,7 +162,9 @@ def test_a_grant_that_is_too_narrow_is_named_and_widened_only_on_request(
     assert narrow["key"] == teacher.key and "sport_award" in narrow["lacks"]
     assert "sport_award" not in kinds_of(teacher)
     printed = say("staff", "list", "--dir", agency.directory)
-    [advice] = (line.partition("type: pledger ")[2] for line in printed.splitlines() if "staff widen" in line)
+    [advice] = (
+        line.partition("type: pledger ")[2] for line in printed.splitlines() if "staff renew --widen" in line
+    )
     say(*shlex.split(advice), "--key", head.key, "--yes")
     assert "sport_award" not in kinds_of(teacher)
     say(*shlex.split(advice), "--yes")

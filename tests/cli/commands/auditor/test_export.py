@@ -110,7 +110,7 @@ def test_a_mirror_that_is_behind_is_named_and_no_fault(tmp_path: Path) -> None:
 def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path, ["district"])["district"]
     nodes.start(agency)
-    ledger_id = bytes.fromhex(ask("node", "status", "--url", agency.url)["ledger_id"])
+    ledger_id = bytes.fromhex(ask("node", "doctor", "--status", "--url", agency.url)["ledger_id"])
     invitation = Invitation(url=agency.url, ledger_id=ledger_id, roster_hash=ledger_id)
     dossier = tmp_path / "dossier.zip"
     for false in (replace(invitation, ledger_id=bytes(32)), replace(invitation, roster_hash=bytes(32))):
@@ -118,7 +118,7 @@ def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Node
     assert not dossier.exists()
     say("export", "--from", invitation, "-o", dossier)
     assert ask("verify", dossier, "--ledger", invitation)["verdict"] == "verified"
-    assert ask("node", "status", "--url", invitation)["ledger_id"] == ledger_id.hex()
+    assert ask("node", "doctor", "--status", "--url", invitation)["ledger_id"] == ledger_id.hex()
 
 
 @pytest.mark.slow

@@ -37,12 +37,13 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
         refused = copy.type(*words, code=4).stderr
         assert clerk.entries()[-1].entry_id.hex()[:16] in refused
         assert all(
-            words in refused for words in ("pledger staff backup", "pledger staff restore", "pledger join")
+            words in refused
+            for words in ("pledger workspace backup", "pledger workspace restore", "pledger join")
         )
         assert copy.entries() == before
     move_up(clerk, "7", "8", "2025-09-01")
-    clerk.type("staff", "backup", clerk.folder)
-    copy.type("staff", "restore", clerk.folder)
+    clerk.type("workspace", "backup", clerk.folder)
+    copy.type("workspace", "restore", clerk.folder)
     assert copy.classes() == clerk.classes()
     assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym
     assert copy.ask("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01")["recorded"] == 1

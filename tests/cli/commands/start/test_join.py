@@ -116,13 +116,13 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     assert feed.ask("join")["is_admitted"]
     roster.write_text(ROSTER, encoding="utf-8")
     founder.say("import", roster, "--yes", *NOTICE)
-    founder.say("staff", "colleagues", "--add", "7K2M", "--shared-folder", tmp_path, code=2)
-    awaited = founder.ask("staff", "colleagues", "--add", made["check_code"], "--shared-folder", tmp_path)[
-        "awaited"
-    ]
+    founder.say("workspace", "colleagues", "--add", "7K2M", "--shared-folder", tmp_path, code=2)
+    awaited = founder.ask(
+        "workspace", "colleagues", "--add", made["check_code"], "--shared-folder", tmp_path
+    )["awaited"]
     assert [sent["check_code"] for sent in awaited] == [made["check_code"]]
-    feed.say("staff", "colleagues", "--join", "--shared-folder", tmp_path)
-    [added] = founder.ask("staff", "colleagues")["colleagues"]
+    feed.say("workspace", "colleagues", "--join", "--shared-folder", tmp_path)
+    [added] = founder.ask("workspace", "colleagues")["colleagues"]
     assert (added["key"], added["is_feed"]) == (made["key"], True)
     fields = dict(pair.split("=") for pair in MARK_FIELDS)
     marks.write_text(json.dumps({"pupil": "7a-01", "kind": "subject_result", "fields": fields}))

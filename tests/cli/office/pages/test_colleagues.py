@@ -43,7 +43,7 @@ def test_mistakes_and_the_alarm_are_shown_and_no_page_has_a_whole_key(clerk: Cle
             office.get(path)
             assert not re.search("[0-9a-f]{64}", office.html.replace(" ", "")), path
 
-        spy.type("staff", "colleagues", "--add", code, "--shared-folder", tmp_path)
+        spy.type("workspace", "colleagues", "--add", code, "--shared-folder", tmp_path)
         other.get("colleagues")
         other.press("Check the folder now")
         assert "Two different people" in other.get("classes")

@@ -73,9 +73,9 @@ def test_a_download_with_a_record_of_the_wrong_child_is_named(clerk: Clerk) -> N
 def test_a_restored_workspace_remembers_the_downloads(clerk: Clerk) -> None:
     clerk.type("portfolio", "7a-01", "-o", clerk.folder / "7a-01.csv")
     (stick := clerk.folder / "stick").mkdir()
-    clerk.type("staff", "backup", stick)
+    clerk.type("workspace", "backup", stick)
     shutil.rmtree(clerk.home)
-    clerk.type("staff", "restore", stick)
+    clerk.type("workspace", "restore", stick)
     assert [Path(note.name).name for note in read_downloads(clerk.store)] == ["7a-01.csv"]
 
 

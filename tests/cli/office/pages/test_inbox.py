@@ -342,9 +342,9 @@ def test_the_photo_comes_back_from_a_backup(
 ) -> None:
     desk.record()
     (stick := tmp_path / "stick").mkdir()
-    desk.clerk.type("staff", "backup", stick)
+    desk.clerk.type("workspace", "backup", stick)
     restored = elsewhere(desk.clerk, tmp_path / "restored")
-    restored.type("staff", "restore", stick)
+    restored.type("workspace", "restore", stick)
     assert scans_at(restored) == [PHOTO]
 
 

@@ -9,10 +9,11 @@ import pytest
 
 from cli.office.web import server
 from ledger.errors import Malformed
-from pledger.workspace.families.shares import QUERIES, parse_shared
+from pledger.workspace.families.shares import QUERIES, parse_shared, query
 from tests.support.agencies import SCHOOL, Nodes
 from tests.support.clerks import AWARD_FIELDS, clerk_of, grant
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest, wait_for
 from tests.support.sharing_parties import UNTIL, sharing_parties
 
@@ -21,7 +22,8 @@ KINDS = ("subject_result", "attendance_summary", "contest_award")
 
 
 def show(office: OfficeClient, number: str) -> str:
-    office.get("shared")
+    office.get("settings")
+    office.follow("Records from another school")
     return office.press("Show the records", digits=number, agency="district")
 
 
@@ -39,8 +41,7 @@ def test_a_number_shows_marks_attendance_and_awards_until_the_family_ends_it(
             assert 'role="alert"' in office.html and ("digits", wrong) in office.page.forms[-1].fields
         text = show(office, number)
         assert "Алгебра" in text and "VSOSH" in text and text.count(SCHOOL.title + ", ") == len(KINDS)
-    printed = parties.sport.type("portfolio", "--shared", number).stdout
-    assert "45, 39" not in printed + text and "VSOSH" in printed
+    assert "45, 39" not in text
 
     parties.slip.ask("withdraw", {"record": consent})
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
@@ -59,7 +60,8 @@ def test_a_role_that_may_not_read_the_shared_records_is_told_so(tmp_path: Path, 
     at_rest(nodes)
     teacher = clerk_of(parties.sport.agency, tmp_path / "teacher", "teacher")
     _, number = parties.slip.allow("subject_result", to="sport", purpose="transfer_of_school", until=UNTIL)
-    answer = teacher.ask("portfolio", "--shared", number)
+    with at_work(teacher) as session:
+        answer = query(session, number, "district")
     assert (answer["records"], answer["not_for_role"]) == ([], ["subject_result"])
     with unlocked_office(teacher.home) as office:
         assert parse_shared(answer).role_note in show(office, number)

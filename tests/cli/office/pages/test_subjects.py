@@ -6,8 +6,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from cli.terminal.options import now
-from ledger.schema.record_types import school_year
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of, exchange, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import fill_in, new_record, open_class
@@ -130,17 +128,6 @@ def test_commands_sign_no_new_subject_without_an_answer(clerk: Clerk) -> None:
     """The file has only the program's own field names, so nothing else in it is a question."""
     assert "«Science»" in append(clerk, "subject_title=Sciense", code=4)
     assert "«Science»" in clerk.type("subjects", "--add", "Sciense", code=2).output
-    sheets = (
-        "--year",
-        school_year(now().date()),
-        "--term",
-        "q1",
-        "--scale",
-        "ru5",
-        "-o",
-        clerk.folder / "q1.zip",
-    )
-    assert "«Science»" in clerk.type("marksheets", "save", *sheets, "--subject", "Sciense", code=2).output
     file = clerk.file("marks.csv", RESULTS.replace("Алгебра", "Sciense"))
     for answers in ((), ("--set=words=yes",)):
         assert "«Science»" in clerk.type("import", file, "--yes", *answers, code=4).output

@@ -52,7 +52,7 @@ def record_marks(clerk: Clerk, subject: int, *words: str) -> None:
 
 
 def back_up(clerk: Clerk, stick: Path) -> Path:
-    return Path(clerk.ask("staff", "backup", stick)["backup"])
+    return Path(clerk.ask("workspace", "backup", stick)["backup"])
 
 
 def marks(clerk: Clerk) -> list[str]:
@@ -77,7 +77,7 @@ def test_a_lost_computer_comes_back_from_the_newest_backup(clerk: Clerk, stick: 
     back_up(clerk, stick)
     before = clerk.entries(), clerk.register(), clerk.workspace
     shutil.rmtree(clerk.home)
-    assert "waiting to be sent: 1" in clerk.type("staff", "restore", stick).stdout
+    assert "waiting to be sent: 1" in clerk.type("workspace", "restore", stick).stdout
     assert (clerk.entries(), clerk.register(), clerk.workspace) == before
     assert {path.name for path in clerk.home.iterdir()} == {
         ".lock",
@@ -98,7 +98,7 @@ def test_a_record_erased_after_the_backup_does_not_come_back(
     clerk.type("outbox", "send")
     erase_fives(clerk, nodes, days_ago=RENEWED_AFTER_DAYS)
     shutil.rmtree(clerk.home)
-    clerk.type("staff", "restore", backup)
+    clerk.type("workspace", "restore", backup)
     assert marks(clerk) == ["4"]
 
 
@@ -110,9 +110,9 @@ def test_30_days_after_an_erasure_an_older_backup_has_only_names(
     erase_fives(clerk, nodes, days_ago=GONE_AFTER_DAYS)
     new = back_up(clerk, stick)
     shutil.rmtree(clerk.home)
-    assert "no longer be decrypted" in clerk.type("staff", "restore", old).stdout
+    assert "no longer be decrypted" in clerk.type("workspace", "restore", old).stdout
     assert (clerk.register().pupils, clerk.entries()) == (pupils, [])
-    clerk.type("staff", "restore", new)
+    clerk.type("workspace", "restore", new)
     assert marks(clerk) == ["4"]
 
 
@@ -130,7 +130,7 @@ def test_a_backup_leaves_out_hidden_records_that_the_node_has_destroyed(
 
     assert "5" in stored()
     shutil.rmtree(clerk.home)
-    clerk.type("staff", "restore", backup)
+    clerk.type("workspace", "restore", backup)
     assert stored() == {"", "4"}
 
 
@@ -147,7 +147,7 @@ def test_an_erasure_that_the_damaged_file_knew_applies_to_the_backup(
         fetch_family_news(session)
     with clerk.store.writing() as database:
         database.execute("UPDATE entries SET sealed = x'00'")
-    clerk.type("staff", "restore", backup)
+    clerk.type("workspace", "restore", backup)
     assert marks(clerk) == ["4"]
 
 
@@ -169,7 +169,7 @@ def test_an_older_backup_takes_nothing_from_a_working_workspace(clerk: Clerk, st
     record_marks(clerk, 1, "--offline")
     rename(clerk, "7a-01", "Д'Артаньян Алёна")
     before = clerk.entries(), clerk.register()
-    assert clerk.ask("staff", "restore", backup)["entries"] == 0
+    assert clerk.ask("workspace", "restore", backup)["entries"] == 0
     assert (clerk.entries(), clerk.register()) == before
 
 
@@ -184,7 +184,7 @@ def test_the_text_of_a_signed_notice_outlasts_the_records(
     backup = back_up(clerk, stick)
     erase_fives(clerk, nodes, days_ago=GONE_AFTER_DAYS)
     shutil.rmtree(clerk.home if is_lost else notice.path_in(clerk.home).parent)
-    assert "no longer be decrypted" in clerk.type("staff", "restore", backup).stdout
+    assert "no longer be decrypted" in clerk.type("workspace", "restore", backup).stdout
     assert notice.path_in(clerk.home).read_bytes() == notice.text.encode()
 
 
@@ -195,10 +195,10 @@ def test_a_new_key_takes_over_the_backup_of_a_stolen_computer(
     record_marks(clerk, 1, "--offline")
     backup = back_up(clerk, stick)
     heir = clerk_of(clerk.agency, clerk.home.with_name("heir"), "heir")
-    assert "no rights" in heir.type("staff", "restore", backup, code=2).stderr
+    assert "no rights" in heir.type("workspace", "restore", backup, code=2).stderr
     grant(clerk.agency, "heir")
     erase_fives(clerk, nodes)
-    assert "were not restored: 1" in heir.type("staff", "restore", backup).stdout
+    assert "were not restored: 1" in heir.type("workspace", "restore", backup).stdout
     assert (heir.register().pupils, marks(heir)) == (clerk.register().pupils, ["4"])
 
 
@@ -209,9 +209,9 @@ def test_what_is_readable_in_a_damaged_file_is_kept(clerk: Clerk, stick: Path) -
     before = clerk.entries(), clerk.register().pupils
     with clerk.store.writing() as database:
         database.execute("UPDATE entries SET sealed = x'00' WHERE stage != 'waiting'")
-    assert "workspace.db is damaged" in clerk.type("staff", "backup", stick, code=None).stderr
+    assert "workspace.db is damaged" in clerk.type("workspace", "backup", stick, code=None).stderr
     assert list(stick.iterdir()) == [backup]
-    kept = clerk.ask("staff", "restore", backup)["damaged"]
+    kept = clerk.ask("workspace", "restore", backup)["damaged"]
     assert (clerk.entries(), clerk.register().pupils) == before and Path(kept).exists()
 
 
@@ -220,9 +220,9 @@ def test_lists_signed_after_the_backup_are_named_and_work_goes_on(clerk: Clerk, 
     record_marks(clerk, 0)
     clerk.workspace.database_path.write_bytes(bytes(4096))
     told = clerk.type("outbox", "list", code=None).stderr
-    assert "workspace.db is damaged" in told and "staff restore" in told and "colleague" in told
-    clerk.type("staff", "lost")
-    assert "signed more lists after this backup" in clerk.type("staff", "restore", backup).stdout
+    assert "workspace.db is damaged" in told and "workspace restore" in told and "colleague" in told
+    clerk.type("workspace", "restore", "--lost")
+    assert "signed more lists after this backup" in clerk.type("workspace", "restore", backup).stdout
     record_marks(clerk, 1)
 
 
@@ -240,7 +240,7 @@ def test_a_damaged_backup_changes_nothing(clerk: Clerk, stick: Path, spoil: Call
     backup = back_up(clerk, stick)
     backup.write_bytes(spoil(backup.read_bytes()))
     shutil.rmtree(clerk.home)
-    assert backup.name in clerk.type("staff", "restore", backup, code=None).stderr.replace("\n", "")
+    assert backup.name in clerk.type("workspace", "restore", backup, code=None).stderr.replace("\n", "")
     assert {path.name for path in clerk.home.iterdir()} <= {".lock"}
 
 
@@ -253,14 +253,14 @@ def test_without_news_of_erasures_nothing_is_saved_or_put_back(
         raise Unreachable("no answer from the node")
 
     monkeypatch.setattr(family_news, "ask_news", lose_connection)
-    assert "no backup was made" in clerk.type("staff", "backup", stick, code=None).stderr
+    assert "no backup was made" in clerk.type("workspace", "backup", stick, code=None).stderr
     shutil.rmtree(clerk.home)
-    assert "nothing was restored" in clerk.type("staff", "restore", backup, code=None).stderr
+    assert "nothing was restored" in clerk.type("workspace", "restore", backup, code=None).stderr
     assert [*stick.iterdir(), *clerk.home.iterdir()] == [backup, clerk.home / ".lock"]
 
 
 def test_a_backup_is_not_saved_inside_the_workspace(clerk: Clerk) -> None:
-    assert "another disk" in clerk.type("staff", "backup", clerk.home, code=2).stderr
+    assert "another disk" in clerk.type("workspace", "backup", clerk.home, code=2).stderr
 
 
 def test_the_next_command_deletes_the_copies_of_a_killed_backup(clerk: Clerk) -> None:

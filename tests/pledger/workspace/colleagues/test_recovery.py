@@ -219,12 +219,12 @@ def test_only_what_a_colleague_has_missed_is_fetched(clerk: Clerk, family: HeldS
 def test_an_old_backup_gets_the_later_records_and_classes(clerk: Clerk, tmp_path: Path) -> None:
     (stick := tmp_path / "stick").mkdir()
     assert count_unsaved_names(view_of(clerk), None, now().date()) == 3
-    clerk.type("staff", "backup", stick)
+    clerk.type("workspace", "backup", stick)
     assert count_unsaved_names(view_of(clerk), None, now().date()) == 0
     sign(clerk, MORE)
     leave(clerk, "7b-01", "2024-12-01")
     new = Clerk(clerk.agency, clerk.name, tmp_path / "new")
-    assert new.ask("staff", "restore", stick)["to_fetch"] == 0
+    assert new.ask("workspace", "restore", stick)["to_fetch"] == 0
     assert shown_at(new) == shown_at(clerk) and new.register().pupils == clerk.register().pupils
 
 

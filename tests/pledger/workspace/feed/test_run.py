@@ -124,7 +124,7 @@ def school(new_clerk: Clerk, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.M
     made = School(new_clerk, clerk_of(new_clerk.agency, tmp_path / "feed", "feed"))
     (tmp_path / "drive").mkdir()
     for own, other in ((made.clerk, made.feed), (made.feed, made.clerk)):
-        own.type("staff", "colleagues", "--add", other.key, "--shared-folder", tmp_path / "drive")
+        own.type("workspace", "colleagues", "--add", other.key, "--shared-folder", tmp_path / "drive")
     check, write = Session.check, RecordAccess._write
 
     def spy_check(session: Session, records: Sequence[Record]) -> Any:
@@ -431,7 +431,7 @@ def _typed(fact: dict[str, Any]) -> Iterator[str]:
 
 def test_commands_exchange_entries_with_colleagues(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> None:
     for own, other in ((colleague, clerk), (clerk, colleague)):
-        own.type("staff", "colleagues", "--add", other.key, "--shared-folder", tmp_path)
+        own.type("workspace", "colleagues", "--add", other.key, "--shared-folder", tmp_path)
     colleague.type("append", "subject_result", "--pupil", "7a-01", *_typed(mark("")))
     [record] = colleague.records()
     assert clerk.ask("correct", record.hash.hex()[:16], "value=5", "--yes")["recorded"] == 1

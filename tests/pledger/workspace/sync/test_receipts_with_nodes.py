@@ -45,7 +45,7 @@ def test_show_says_certified_once_outbox_wait_has_said_so(town: Town) -> None:
     clerk.enrol()
     entry = clerk.entries()[0].entry_id.hex()
     at_rest(town.nodes)
-    assert clerk.ask("outbox", "wait", entry, "-o", town.folder / "waited.tlog-proof")["certified"]
+    assert clerk.ask("prove", "--receipt", entry, "-o", town.folder / "waited.tlog-proof")["certified"]
     assert clerk.ask("show", entry)["receipt"]["certified"]
     assert words(clerk) == [True]
 
@@ -73,9 +73,9 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert clerk.ask("outbox", "send")["certified"] == [second["entry_id"]]
     assert words(clerk) == [True, True]
     assert clerk.ask("outbox", "send")["certified"] == []
-    waited = clerk.ask("outbox", "wait", first["entry_id"][:16], "-o", clerk.home / "first.tlog-proof")
+    waited = clerk.ask("prove", "--receipt", first["entry_id"][:16], "-o", clerk.home / "first.tlog-proof")
     assert waited["certified"] and waited["entry_id"] == first["entry_id"]
-    result = clerk.type("outbox", "wait", "ffffffff", "-o", clerk.home / "none", code=2)
+    result = clerk.type("prove", "--receipt", "ffffffff", "-o", clerk.home / "none", code=2)
     assert "starts with ffffffff" in result.stderr
     assert clerk.ask("prove", record, "--for-family", "-o", late)["certified"]
     check_proofs(town, clerk, early, late)

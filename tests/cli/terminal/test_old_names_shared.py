@@ -29,6 +29,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     looks = slip.ask("see")["looks"]
     assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
     assert "No family has stopped sharing records" in sport.type("portfolio", "--shared").stdout
+    assert "will remove portfolio --shared" in sport.type("portfolio", "--shared").stderr
     ending = number[-4:]
     assert (
         "still sharing these records"
@@ -41,7 +42,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
         sport.type("portfolio", "--shared").stdout,
         sport.type("outbox", "send").stderr,
     ):
-        assert "destroy all your notes" in told and f"pledger portfolio --shared {ending} --destroyed" in told
+        assert "destroy all your notes" in told and ending in told and "pledger office" in told
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
     [own] = QUERIES.read(sport.store)
     other = replace(own, share="00" * 32)

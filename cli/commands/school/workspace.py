@@ -1,19 +1,24 @@
-"""``pledger staff backup`` and ``restore``: back up the workspace to a file, and restore it.
+"""``pledger workspace backup`` and ``restore``: back up the workspace to a file, and restore it.
 
 The other commands of the group are in the modules that `cli.main.SUBCOMMANDS` names.
 """
 
 from __future__ import annotations
 
+import datetime
 from dataclasses import asdict
 from pathlib import Path
 
 import click
 
+from cli.commands.school.lost_key import report_loss
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
     FOLDER,
+    HEX32,
+    ISO_DATE,
+    check_mode,
     command,
     group,
     home_option,
@@ -26,6 +31,7 @@ from cli.terminal.prompts import (
     warn_of_cloud,
     with_session,
 )
+from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.workspace.backup.restore import Restorer
 from pledger.workspace.backup.save import make_backup
@@ -35,7 +41,7 @@ from pledger.workspace.store.folder import (
 from pledger.workspace.sync.session import Session
 
 
-@command("backup", "pledger staff backup /media/stick")
+@command("backup", "pledger workspace backup /media/stick")
 @click.argument("folder", type=FOLDER)
 @with_session
 def backup_command(session: Session, folder: Path) -> None:
@@ -48,8 +54,13 @@ def backup_command(session: Session, folder: Path) -> None:
     output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
 
 
-@command("restore", "pledger staff restore /media/stick")
-@click.argument("backup", metavar="FILE", type=click.Path(path_type=Path, exists=True))
+@command(
+    "restore",
+    "pledger workspace restore /media/stick",
+    "pledger workspace restore --lost",
+    "pledger workspace restore --lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
+)
+@click.argument("backup", metavar="[FILE]", required=False, type=click.Path(path_type=Path, exists=True))
 @click.option(
     "--node", "url", metavar="URL", default="", help="The node's URL, if it differs from the configured one."
 )
@@ -58,16 +69,42 @@ def backup_command(session: Session, folder: Path) -> None:
     type=EXISTING_FILE,
     help="File with the backup's passphrase, if the backup was made with a different key.",
 )
+@click.option(
+    "--lost",
+    "is_lost",
+    is_flag=True,
+    help="Show what to do if you have forgotten a passphrase, or a computer with a key is lost or stolen.",
+)
+@click.option("--key", type=HEX32, help="The lost public key. Default: the key of this workspace.")
+@click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
+@click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
 @home_option
 @passphrase_option
 def restore_command(
-    backup: Path, url: str, backup_passphrase_file: Path | None, home: Path, passphrase_file: Path | None
+    backup: Path | None,
+    url: str,
+    backup_passphrase_file: Path | None,
+    is_lost: bool,
+    key: bytes | None,
+    since: datetime.date | None,
+    set_aside: bool,
+    home: Path,
+    passphrase_file: Path | None,
 ) -> None:
-    """Restore a backup: after damage, on a new computer, or for a new key.
+    """Restore a backup, or show what to do after a forgotten passphrase or a lost key.
 
     If FILE is a folder, the newest backup in it is used. Lists and pupils that are already in the workspace
     are kept. The agency's node must be reachable, so that erased records are not restored.
+
+    --lost needs no FILE and no passphrase; --key, --since and --set-aside belong to it. With --since the
+    command searches the node's log for the point from which the key's entries are suspect.
     """
+    check_mode("is_lost", own=("key", "since", "set_aside"), shared=("home",))
+    if is_lost:
+        report_loss(home, key, since, set_aside=set_aside)
+        return
+    if backup is None:
+        raise Usage("give the backup's file or folder. If your key or passphrase is lost, add --lost")
     restorer = Restorer(
         home=home,
         screen=output,
@@ -85,8 +122,8 @@ def restore_command(
 
 COMMANDS = [
     group(
-        "staff",
-        "Manage staff keys: list, grant and revoke rights, back up, and deal with a lost key.",
+        "workspace",
+        "Back up and restore your workspace, and add colleagues.",
         backup_command,
         restore_command,
     )
