@@ -162,7 +162,7 @@ class Branches:
         return is_known and head.era == closed.era and self.contains((closed,), head)
 
     def _leaf_hash(self, head: Head, index: int) -> bytes:
-        [leaf] = self._branch(head).leaves(index, index + 1)
+        [leaf] = self.branch_with(head).leaves(index, index + 1)
         return leaf_hash(leaf)
 
     def _common_size(self, one: Head, two: Head) -> int:
@@ -173,7 +173,8 @@ class Branches:
         sizes = range(1, min(one.size, two.size) + 1)
         return bisect_left(sizes, True, key=lambda size: self._root(one, size) != self._root(two, size))
 
-    def _branch(self, head: Head) -> BranchReader:
+    def branch_with(self, head: Head) -> BranchReader:
+        """Return a branch that contains the log state ``head``; raise `MissingData` if there is none."""
         branch = self.holding(head)
         if branch is None:
             raise MissingData(
@@ -182,7 +183,7 @@ class Branches:
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
-        return EMPTY_ROOT if not size else self._root_of(self._branch(own), size)
+        return EMPTY_ROOT if not size else self._root_of(self.branch_with(own), size)
 
     def _with_min_size(self, era: int, size: int) -> Iterator[BranchReader]:
         first, end = (

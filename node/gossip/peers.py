@@ -44,6 +44,8 @@ class Peers:
         """For each agency that did not say what it holds of this log: the last error."""
         self.outages: Mapping[str, Outage] = {}
         """The agencies that have answered at none of their addresses when they were last asked."""
+        self.answered: frozenset[str] = frozenset()
+        """The agencies that have answered at least once since this node started."""
         self.unaware: tuple[str, ...] = ()
         """The agencies that answer, but do not fetch the card with this node's new address."""
         self._offered: Mapping[str, SignedCard] = {}
@@ -59,6 +61,8 @@ class Peers:
 
     def note_answer(self, agency: str) -> None:
         """End the outage of an agency, because its node has answered."""
+        if agency not in self.answered:
+            self.answered |= {agency}
         if agency in self.outages:
             self.outages = {name: outage for name, outage in self.outages.items() if name != agency}
 
@@ -109,9 +113,13 @@ class Peers:
         The roster's address stays as the last resort. While a long log is copied, the stored card may be
         outdated.
         """
+        configured = filter(is_url, self._config.peers.get(agency, ()))
+        return tuple(dict.fromkeys((*configured, *self.signed_addresses(agency))))
+
+    def signed_addresses(self, agency: str) -> list[str]:
+        """Return an agency's http(s) addresses on cards and in the roster. Configured ones may be private."""
         on_cards = (url for card in self._cards(agency) for url in card.urls)
-        urls = (*self._config.peers.get(agency, ()), *on_cards, self._rosters[-1].urls.get(agency, ""))
-        return tuple(dict.fromkeys(filter(is_url, urls)))
+        return list(filter(is_url, (*on_cards, self._rosters[-1].urls.get(agency, ""))))
 
     def _cards(self, agency: str) -> list[Card]:
         """Return the card that an agency has offered, while that is newer, then the card in its log."""

@@ -30,6 +30,7 @@ from ledger.verify.report import Report
 from pledger.base.files import hash_file, is_file
 from pledger.base.version import VERSION
 from pledger.i18n import current, say, say_word, translated, translated_under
+from pledger.look.fork_drawing import fork_picture
 from pledger.look.style import templates
 
 BARS_MAX = 36
@@ -120,6 +121,7 @@ def render_report(
         titles=titles,
         parts=[_part(titles[agency.agency], agency, agency.log) for agency in audit.agencies if agency.log],
         without_log=[titles[agency.agency] for agency in audit.agencies if not agency.log],
+        pictures=[fork_picture(graph, titles[agency], current()) for agency, graph in outcome.graphs.items()],
         reasons=REASON_TEXTS,
         rows_max=ROWS_MAX,
         width=WIDTH,

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from cli.terminal import output
 from ledger.errors import VerificationError
+from ledger.forks.graph import ForkGraph, fork_graph
 from ledger.log.layout import Progress
 from ledger.tlog.policy import Policy
 from ledger.verify.changes import LedgerChange, audited_counts, log_changes, roster_changes
@@ -38,9 +39,13 @@ class AuditOutcome:
     audit: Audit
     added: Sequence[LedgerChange] | None = None
     """What is new since the earlier dossier; None without one, or if the ledger does not continue it."""
+    graphs: Mapping[str, ForkGraph] = field(default_factory=dict)
+    """The graph of each forked or repaired log by agency, if the caller has asked for them."""
 
 
-def verify_ledger(place: str, ledger_id: bytes, requirements: Requirements, dask: str | None) -> AuditOutcome:
+def verify_ledger(
+    place: str, ledger_id: bytes, requirements: Requirements, dask: str | None, *, with_graphs: bool = False
+) -> AuditOutcome:
     """Verify the ledger at ``place``; raise `VerificationError` if the ``--earlier`` dossier is unusable.
 
     Signatures are checked on all cores of this machine, or on the Dask cluster at the address ``dask``.
@@ -71,11 +76,14 @@ def verify_ledger(place: str, ledger_id: bytes, requirements: Requirements, dask
         )
         if requirements.witnesses is not None and new.rosters:
             new = replace(new, report=require_witnesses(new, requirements.witnesses))
-        return (
+        outcome = (
             AuditOutcome(new)
             if old is None or not new.rosters
             else _compared(old, new, requirements.witnesses)
         )
+        drawn = new.agencies if with_graphs else ()  # here, because the files must still be open
+        graphs = {agency.agency: graph for agency in drawn if (graph := fork_graph(agency.standing))}
+        return replace(outcome, graphs=graphs)
 
 
 def added_lines(added: Sequence[LedgerChange] | None) -> list[str]:

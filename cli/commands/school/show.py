@@ -37,6 +37,7 @@ from cli.terminal.prompts import open_session, update_receipts, with_session
 from cli.wording.answer import Table
 from ledger.days import hour_text
 from ledger.errors import Malformed
+from ledger.forks.graph import fork_graph
 from ledger.governance.authorization import Authority
 from ledger.governance.events import parse_governance
 from ledger.governance.roster import Roster
@@ -52,7 +53,9 @@ from pledger.dossier.addresses import open_source
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Undone, Usage
 from pledger.i18n import current, headings, say, say_word, translated
+from pledger.look.fork_drawing import fork_lines
 from pledger.protocol.messages import ProblemAnswer, Unreachable
+from pledger.protocol.node_name import fetch_name
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.reports.export import hand_out
 from pledger.workspace.store.download_notes import RecordFile
@@ -303,6 +306,8 @@ def log_command(
         log = read_log(source, ledger, rosters, agency, progress)
         broken = log.broken()
         rows = [_leaf_row(log.authority, *leaf, broken.get(leaf[0])) for leaf in log.leaves(last)]
+        drawing = list(fork_lines(fork_graph(log.agency.standing), current()))
+        heading = _copy_heading(source, agency)
     state = log.state
     columns = ["era", "index", "received", "key_role", "author", "what", "problem"]
     value = {"origin": str(state.origin), "size": state.size, "root": state.tree.root().hex()}
@@ -314,7 +319,28 @@ def log_command(
         plural="{origin}: {count} entries, showing the last {shown}",
     )
     lines = [[_log_cell(row, name) for name in columns] for row in rows]
-    output.show({**value, "entries": rows}, Table(columns=headings(columns), rows=lines, title=title))
+    table = Table(columns=headings(columns), rows=lines, title=title)
+    if drawing:
+        drawing = ["", say("History of the log of {agency}", agency), *drawing]
+    output.show({**value, "entries": rows}, *heading, table, *drawing)
+
+
+def _copy_heading(source: Source, agency: str) -> list[str]:
+    """Return a line that says whose copy of a log is shown, if another agency's node serves it."""
+    if not isinstance(source, HttpSource):
+        return []
+    node = source.client.run(fetch_name())
+    if node is None or node.agency == agency:
+        return []
+    url = source.client.base_url
+    return [
+        say(
+            "The copy that {holder} keeps of the log of {agency} ({url})",
+            holder=node.agency,
+            agency=agency,
+            url=url,
+        )
+    ]
 
 
 def _log_cell(row: dict[str, Any], name: str) -> object:

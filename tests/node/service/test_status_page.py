@@ -12,9 +12,10 @@ from ledger.forks.reasons import REASON_TEXTS
 from ledger.governance import events
 from node.service.status import status_of
 from node.service.status_page import StatusPage, page_health
+from pledger.look.fork_drawing import fork_lines
 from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
-from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
+from tests.support.forking_nodes import FIRST, OWNER, SECOND, certified, enrol, fork_by_restoring, mend
 from tests.support.virtual_network import Net, Peer, net_of
 
 
@@ -72,7 +73,8 @@ def test_the_page_shows_each_log_with_its_months_and_cosigners_in_both_languages
         assert re.search(rf"districtthis node ?\|{size + 1} ?\| ?\|all", look(peer)[0])
         for days, months in ((0, [size + 1]), (366, [])):
             hour = peer.node.own.sequencer.state.hour + 24 * days
-            page = StatusPage(peer.node).draw(hour, page_health(status_of(peer.node, hour)), "en").decode()
+            health = page_health(status_of(peer.node, hour), peer.node.peers)
+            page = StatusPage(peer.node).draw(hour, health, "en").decode()
             counts = re.search('(?s)this node</span>.*?role="img" aria-label="([^"]*)', page)
             assert counts and list(map(int, counts[1].split(", "))) == [0] * (12 - len(months)) + months
 
@@ -106,3 +108,38 @@ def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
         assert "1 log has forked and is not repaired yet" in text
         [place] = re.findall(r'href="(/log/[^"]*)"', page)
         assert net.run(other.service.answer(Request(method="GET", path=place))).status == 200
+
+
+@pytest.mark.slow
+def test_a_repair_is_drawn_as_planned_and_then_as_published(tmp_path: Path) -> None:
+    with net_of(tmp_path, "district", "sport", "centre") as net:
+        fork_by_restoring(net)
+        assert 'class="fork"' not in look(net.peers["sport"])[1]
+        plan = "\n".join(fork_lines(mend(net).graph, "en"))
+        assert "would be closed" in plan and re.search("o<--' +moved: 2 entries +era 2, #1-2, planned", plan)
+        net.wait_for(lambda: certified(net, SECOND), 120)
+        for peer in net.peers.values():
+            text, _ = look(peer)
+            assert "moved: 2 entries; era 2, #1-2, certified" in text and "closed by a repair" in text
+        enrol(net, [200, 201])
+        owner = net.peers[OWNER]
+        last = owner.node.own.sequencer.state.size - 1
+        newest = rf"эпоха 2, №(\d+-)?{last},"
+        assert not re.search(newest, look(owner, "/status/ru")[0])
+        net.wait(10)
+        assert re.search(newest, look(owner, "/status/ru")[0])
+
+
+@pytest.mark.slow
+def test_the_page_links_the_other_nodes_and_says_which_answer(tmp_path: Path) -> None:
+    with net_of(tmp_path, "district", "sport", "centre") as net:
+        peer = settled(net)
+        text, page = look(peer)
+        assert text.count("node answers") == 2
+        assert re.findall('<a href="(http[^"]*)', page) == [
+            net.agencies[name].url for name in ("sport", "centre")
+        ]
+        net.stop("sport")
+        net.wait_for(lambda: "sport" in peer.node.peers.outages, 120)
+        text, _ = look(peer)
+        assert "sportnode does not answer" in text and "centrenode answers" in text
