@@ -81,7 +81,7 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     ),
     "node.not_asked": Sentence("a request to the node failed: {reason}"),
     "node.restored": Sentence(
-        "the node was restored from a backup on {day}: the requests that you had signed for families were "
+        "the node was restored or repaired on {day}: the requests that you had signed for families were "
         "sent again"
     ),
     "node.unrecorded": Sentence(

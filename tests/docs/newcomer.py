@@ -8,9 +8,11 @@ from pathlib import Path
 
 from cli.terminal.options import now
 from pledger.i18n import Language, in_language
-from tests.support.agencies import wait_for
+from tests.support.agencies import REPOSITORY, wait_for
 from tests.support.terminal import Terminal
 
+TUTORIAL, ONLY_ONE_JOINS = (REPOSITORY / "docs/TUTORIAL.md").read_text("utf-8").split("## If only one agency")
+"""The last section is an alternative, which is tested with README's ledger."""
 PASSPHRASE, OUTSIDERS = "four words of my own", "what only the notary knows"
 NAMES = {"en": ("Wrenshire County Council", "St Brendan's School"), "ru": ("Отдел образования", "Школа № 7")}
 PRINTED = {"INVITATION": r"http\S+#[a-z2-7]{106}", "CODE": r": ((?:\w{4,5}-){3,4}\w{4,5})\s"}
@@ -43,7 +45,6 @@ class Newcomer:
         self.secrets = {
             self.words("Passphrase for {what}"): self._passphrase_for,
             self.words("Repeat for confirmation"): lambda _: self._passphrase,
-            "Password": lambda _: PASSPHRASE,
         }
 
     def words(self, question: str) -> str:
@@ -61,7 +62,7 @@ class Newcomer:
     def follow(self, shell: Terminal, line: str) -> str:
         """Type a line of README, and return the screen. The comment says what it prints, or when it works."""
         command, _, comment = line.partition(" # ")
-        command = re.sub(r"\b[A-Z_]{4,}\b", lambda word: self.known[word[0]], command)
+        command = re.sub(r"(?<!\$)\b[A-Z_]{4,}\b", lambda word: self.known[word[0]], command)
         expected = int(named[1]) if (named := re.search(r"exit code (\d)", comment)) else 0
         attempts = [shell.type(command)]
         if "after a few seconds" in comment:

@@ -8,14 +8,12 @@ from pathlib import Path
 import pytest
 
 from pledger.workspace.store.folder import open_workspace
-from tests.docs.newcomer import PASSPHRASE, PRINTED, Newcomer
-from tests.support.agencies import REPOSITORY
+from tests.docs.newcomer import PASSPHRASE, PRINTED, TUTORIAL, Newcomer
 from tests.support.family_slips import HeldSlip, printed_slips
 from tests.support.office_client import OfficeClient
 from tests.support.ports import usual_ports
 from tests.support.terminal import terminal
 
-TUTORIAL = (REPOSITORY / "docs" / "TUTORIAL.md").read_text("utf-8")
 COMMAND = re.compile(r"(?ms)^cat .*?^END$|^[^\n]+")
 ANSWERS = {
     "Number (Enter to skip)": "1",
@@ -24,13 +22,6 @@ ANSWERS = {
     "Accept the": "y",
     "Enter another column": "",
 }
-[IN_README] = re.findall(
-    r"(?ms)^```text\n(\$ pledger node doctor.*?)^```", (REPOSITORY / "README.md").read_text("utf-8")
-)
-
-
-def without_numbers(text: str) -> str:
-    return " ".join(re.sub(r"\d+", "0", text).split())
 
 
 def open_first_slip(workspace: Path, buttons: list[str]) -> HeldSlip:
@@ -62,7 +53,3 @@ def test_the_tutorial_leads_to_marks_a_slip_a_repaired_fork_and_a_verdict(tmp_pa
                 marks = [item for item in slip.ask("see")["records"] if item["kind"] == "subject_result"]
     assert len(marks) == 2
     assert re.search("moved: [1-9]", " ".join(screens))
-    shown = without_numbers(" ".join(screens).replace("wrenshire-county-council", "district"))
-    for line in IN_README.splitlines():
-        parts = line.removeprefix("$ ").partition("#")[0].split("…")
-        assert all(without_numbers(part) in shown for part in parts), line

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from cli.commands.agency import registrar
-from cli.commands.school import outbox, staff
+from cli.commands.school import outbox, workspace
 from cli.terminal import options, prompts
 from tests.support import family_slips, office_client
 from tests.support.agencies import Agency, Nodes
@@ -29,7 +29,7 @@ class MovedClock:
         time_ns, time_s, now = time.time_ns, time.time, options.now
         patch.setattr(time, "time_ns", lambda: time_ns() + self._offset_s * 10**9)
         patch.setattr(time, "time", lambda: time_s() + self._offset_s)
-        for module in (outbox, registrar, staff, prompts, family_slips, office_client):
+        for module in (outbox, registrar, workspace, prompts, family_slips, office_client):
             patch.setattr(module, "now", lambda: now() + datetime.timedelta(seconds=self._offset_s))
         self._advance(0, DAY_S + (DAY_S // 2 - int(time_s())) % DAY_S)
 
