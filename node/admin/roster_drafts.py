@@ -236,5 +236,5 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
     if len(agencies) < RECOVERY_BELOW and recovery_key is None:
         raise Usage(
             "a ledger of one or two agencies needs a --recovery-key, or else a lost root key could never be "
-            "replaced. An independent person creates it: pledger roster recovery-key -o FILE"
+            "replaced. An independent person creates it: pledger join --recovery -o FILE"
         )

@@ -20,13 +20,13 @@ OVERRIDE_FILE = "era.override"
 
 
 def load_opening(directory: Path) -> Entry:
-    """Read the log's signed first entry, which ``roster finish`` has written into the directory."""
+    """Read the log's signed first entry, which ``agency post`` has written into the directory."""
     path = directory / OPENING_FILE
     try:
         raw = path.read_bytes()
     except OSError as error:
         raise StoreError(
-            "{path}: {strerror}: run `pledger roster finish` first", path=path, strerror=error.strerror
+            "{path}: {strerror}: run `pledger agency post` first", path=path, strerror=error.strerror
         ) from None
     return parse_entry_file(raw, str(path))
 

@@ -46,8 +46,7 @@ ELSEWHERE = {
 }
 """Commands that run until they are stopped, or need a server. Their examples are only parsed here."""
 AFTER_TROUBLE = {
-    "repair show": "no fork of",
-    "repair export": "no fork of",
+    "repair show district": "no fork of",
     "roster leave": "is the only agency",
 }
 """Commands for a trouble that this ledger does not have, and how they say so."""
@@ -161,9 +160,9 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "admit CODE OTHER_CODE": ask_to_join_as_agency,
     "verify dossier.zip": lambda reader: reader.type(examples_of("export")[0]),
     "roster draft lyceum": lambda reader: reader.type(examples_of("agency new")[0]),
-    "agency post": restart_node,
+    "agency sign roster-2": lambda reader: reader.type(examples_of("roster draft")[1]),
+    "agency post card": restart_node,
     "node restore": prepare_restore,
-    "repair open --reason": restart_node,
 }
 """The start of an example, and what the person has done before."""
 

@@ -28,7 +28,7 @@ QUESTIONS = (
     "outbox list",
     "portfolio p1",
     "pupils",
-    "repair list --dir district",
+    "repair show --dir district",
     "staff list --dir district",
     "verify",
 )

@@ -91,15 +91,15 @@ def test_two_running_copies(drill: Drill, clone: Server) -> None:
     sport = drill.region.servers[1]
     wait_for(lambda: states(sport) == ["agencies"], "another agency's doctor to warn")
     assert sport.status()["quorum"]["may_fail"] == 0
-    for words in (("repair",), ("repair", "open")):
-        refused = ask_at(clone, *words, "--root-key", clone.root_key, "--yes", code=output.USAGE)
+    for words in (("--root-key", clone.root_key), ("-o", "era.draft")):
+        refused = ask_at(clone, "repair", *words, "--yes", code=output.USAGE)
         assert refused["error"] == "OtherCopy" and drill.district.web.url in refused["text"]
     check_mended(drill, era=2, commands=2)
 
 
 def test_a_clones_entries_are_moved_while_the_clerks_computer_is_off(drill: Drill, clone: Server) -> None:
     district = drill.district
-    wait_for(lambda: ask_at(district, "repair", "plan", code=None).get("moved"), "the clone's branch")
+    wait_for(lambda: ask_at(district, "repair", "--dry-run", code=None).get("moved"), "the clone's branch")
     clone.systemctl("disable --now")
     district.type("pledger repair")
     drill.region.wait_for_rest()

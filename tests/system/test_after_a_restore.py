@@ -317,7 +317,7 @@ def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(distric
     assert "pledger repair --reason restored" in " ".join(said.stderr.split())
     assert kinds_seen(district.father) == set()
     district.node.stop()
-    ask("repair", "open", "--dir", district.agency.directory, "--reason", "restored", "--yes")
+    ask("repair", "--dir", district.agency.directory, "--reason", "restored", "--yes")
     district.serve()
     catch_up(district.clerk)
     assert district.waiting_schools() == []
@@ -465,7 +465,7 @@ def test_a_database_that_was_copied_back_by_hand_is_doubted(district: District, 
     grant(district.agency, "colleague")
     district.node.stop()
     shutil.copytree(tmp_path / "copy", data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.signed"))
-    ask("repair", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    ask("repair", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
     district.serve()
     assert kinds_seen(district.father) == set()
     catch_up(district.clerk)
@@ -475,7 +475,7 @@ def test_a_database_that_was_copied_back_by_hand_is_doubted(district: District, 
 def test_a_new_era_that_loses_nothing_lets_nobody_wait(district: District) -> None:
     district.mother.ask("erase", MARKS)
     district.node.stop()
-    ask("repair", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    ask("repair", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
     district.serve()
     assert district.father.ask("see")["restores"] == []
     assert district.marks_in_a_week() == {"erased"}

@@ -187,7 +187,7 @@ def drill(memory: Path) -> Iterator[Drill]:
     (base / "disk").mkdir()
     try:
         nodes.serve(agency).stop()
-        say("repair", "open", "--dir", agency.directory, "--reason", "restored", "--yes")
+        say("repair", "--dir", agency.directory, "--reason", "restored", "--yes")
         running = nodes.serve(agency)
         at_rest(nodes)
         assert running.status()["era"] == 2

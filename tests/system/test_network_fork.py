@@ -178,10 +178,10 @@ def mend(ledger: RunningNetwork, tmp_path: Path) -> None:
     offline.mkdir()
     write_secret(offline / "root.key", f"{OWNER} root", "root")
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
-    pledger("repair", "plan", "--dir", own.directory, "-o", draft, within=here)
-    signing = ("repair", "sign", draft, "--root-key", offline / "root.key", "-o", entry, *registrar(OWNER))
+    pledger("repair", "--dir", own.directory, "-o", draft, within=here)
+    signing = ("agency", "sign", draft, "--root-key", offline / "root.key", "-o", entry, *registrar(OWNER))
     pledger(*signing, within=("unshare", "--net"))
-    pledger("repair", "open", entry, "--dir", own.directory, within=here)
+    pledger("agency", "post", entry, "--dir", own.directory, within=here)
     assert ledger.running[OWNER].status()["era"] == 2
 
 

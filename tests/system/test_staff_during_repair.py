@@ -80,7 +80,7 @@ def fork(town: Town) -> tuple[str, str]:
 
 def open_era(town: Town, *words: str) -> dict[str, Any]:
     """Open a new era with the root key at hand, and start the node again."""
-    value = ask("repair", "open", "--dir", town.district.directory, "--yes", *words)
+    value = ask("repair", "--dir", town.district.directory, "--yes", *words)
     if "district" in town.running:
         town.stop("district")
     town.start("district")

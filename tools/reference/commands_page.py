@@ -54,12 +54,15 @@ def _command(path: str, command: click.Command, language: Language) -> Iterator[
     """Yield the description of a command, or of a group and its commands."""
     yield f"{'###' if path.count(' ') == 1 else '####'} {path}"
     texts = [_prose(text, language) for text in paragraphs(command.help)]
+    yield from _usage(path, command, texts, language) if command.epilog else texts
     if isinstance(command, click.Group):
-        yield from texts
         for name, below in command.commands.items():
             if not below.hidden:
                 yield from _command(f"{path} {name}", below, language)
-        return
+
+
+def _usage(path: str, command: click.Command, texts: list[str], language: Language) -> Iterator[str]:
+    """Yield the arguments, description, options and examples of a command that can be run."""
     context = click.Context(command)
     arguments = [param.make_metavar(context) for param in command.params if isinstance(param, click.Argument)]
     yield f"`{' '.join([path, '[OPTIONS]', *arguments])}`"

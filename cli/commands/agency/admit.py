@@ -10,9 +10,20 @@ from typing import Any
 
 import click
 
-from cli.commands.agency.agency_prompts import node_passphrase, unlock_agency_root, warn_of_ending_rights
+from cli.commands.agency.agency_prompts import (
+    node_passphrase,
+    sign_command,
+    unlock_agency_root,
+    warn_of_ending_rights,
+)
 from cli.commands.agency.new_agency import ask_networks, ask_school_details
-from cli.commands.agency.roster_text import describe_changes, describe_members, show_ballot, voters_text
+from cli.commands.agency.roster_text import (
+    ballot_lines,
+    ballot_value,
+    describe_changes,
+    describe_members,
+    voters_text,
+)
 from cli.terminal import output
 from cli.terminal.options import (
     ISO_DATE,
@@ -354,17 +365,15 @@ def _admit_agencies(
         ballot = admission.cast_votes(config, plan.ballot, [vote.signed_note])
         if ballot.is_carried:
             admission.wait_for_roster(url, draft.version)
-        show_ballot(ballot)
+        output.show(ballot_value(ballot), *ballot_lines(ballot))
     else:
         replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
         here = dir_words(config.directory)
+        path = as_typed([str(voting.target)])
         output.show(
             {"draft": str(voting.target), "version": draft.version},
-            say(
-                "Next: {command}",
-                f"pledger roster sign {voting.target} --root-key ROOT_KEY -o vote.sig{here}",
-            ),
-            say("Then: {command}", f"pledger roster post {voting.target} vote.sig{here}"),
+            say("Next: {command}", sign_command(voting.target, "vote.sig", config.directory)),
+            say("Then: {command}", f"pledger agency post {path} vote.sig{here}"),
         )
     if networks != list(config.networks):
         admission.open_networks(config, networks)

@@ -22,8 +22,9 @@ from cli.commands.agency.agency_prompts import (
     NODE_KEYS,
     check_registrars,
     passphrase_for,
-    registrar_option,
-    registrar_options,
+    post_line,
+    sign_command,
+    unlock_agency_root,
     unlock_root_key,
     write_entry_file,
 )
@@ -247,39 +248,33 @@ def card(
         f"drafted card {following.number} of {config.agency}: {target}",
         table,
         *([f"  restart the node now, so that it loads the new {ours} key"] if ours else []),
-        f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
-        f"{registrar_options(following)}",
+        f"  next: {sign_command(target, 'card.entry', directory, following.registrar_keys)}",
     )
 
 
-@command("sign", "pledger agency sign card.draft --root-key /media/stick/root.key -o card.entry")
-@click.argument("draft", type=EXISTING_FILE)
-@click.option("--root-key", "key_file", required=True, type=EXISTING_FILE, help="The agency's root key file.")
-@click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the signed card to this file.")
-@registrar_option
-@root_passphrase_option
-def sign(
-    draft: Path, key_file: Path, target: Path, registrars: Sequence[bytes], root_passphrase_file: Path | None
+def sign_drafted_card(
+    draft: Path,
+    target: Path,
+    registrars: Sequence[bytes],
+    root_key_file: Path | None,
+    directory: Path,
+    root_passphrase_file: Path | None,
 ) -> None:
     """Sign a drafted card with the root key. Needs only the draft and the key file."""
     unsigned = read_card_draft(draft)
     drafted = unsigned.card
     output.remark_parts(records_table([drafted]))
     check_registrars(drafted, registrars)
-    entry = sign_card(unsigned, unlock_root_key(key_file, root_passphrase_file), now())
+    entry = sign_card(unsigned, unlock_agency_root(directory, root_key_file, root_passphrase_file), now())
     write_entry_file(target, entry)
     output.show(
         {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
         f"signed card {drafted.number} of {unsigned.agency} in ledger {unsigned.ledger_id.hex()}: {target}",
-        f"  next: pledger agency post {target} --dir (the agency's directory)",
+        post_line(target, directory),
     )
 
 
-@command("post", "pledger agency post card.entry")
-@click.argument("entry_file", type=EXISTING_FILE)
-@click.option("--url", help="The node's URL. Default: the URL in node.toml.")
-@directory_option
-def post(entry_file: Path, url: str | None, directory: Path) -> None:
+def post_card(entry_file: Path, url: str | None, directory: Path) -> None:
     """Send an entry that the root key signed to the node, which appends it to the log."""
     config = load_config(directory)
     _show_posted(config, post_entry_file(config, entry_file, url))
@@ -288,11 +283,9 @@ def post(entry_file: Path, url: str | None, directory: Path) -> None:
 COMMANDS = [
     group(
         "agency",
-        "Create an agency, and change its keys, addresses and passphrases.",
+        "Create an agency, change its keys and addresses, and sign and post drafts.",
         new,
         card,
-        sign,
-        post,
         passphrase,
     )
 ]

@@ -8,11 +8,9 @@ from datetime import date
 from functools import partial
 from pathlib import Path
 
-import click
-
 from cli.commands.agency.node_commands import NodeCommands
 from cli.terminal import output
-from cli.terminal.options import HEX32, NODE_PASSPHRASE_OPTION
+from cli.terminal.options import NODE_PASSPHRASE_OPTION, dir_words
 from cli.terminal.prompts import check_wanted, take_passphrase, unlock
 from cli.wording.answer import Table
 from ledger.entry import Entry
@@ -34,16 +32,6 @@ from pledger.protocol.messages import Unreachable
 
 NODE_KEYS = "the node's keys"
 """How commands name the keys of node and registrar when they ask for the passphrase."""
-
-
-registrar_option = click.option(
-    "--registrar",
-    "registrars",
-    multiple=True,
-    type=HEX32,
-    help="Confirm a registrar's public key in the draft. Without a terminal, you must confirm every key this "
-    "way.",
-)
 
 
 def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
@@ -135,9 +123,20 @@ def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
         )
 
 
-def registrar_options(drafted: Card) -> str:
-    """Return ``--registrar KEY`` options for a card's registrars. ``sign`` then refuses a changed draft."""
-    return " ".join(f"--registrar {key.hex()}" for key in drafted.registrar_keys)
+def sign_command(draft: Path, signed: str, directory: Path, registrars: Sequence[bytes] = ()) -> str:
+    """Return the command that signs a draft. It names the registrars, and so refuses a changed draft."""
+    words = ["pledger", "agency", "sign", str(draft), "-o", signed]
+    if not is_file(directory / ROOT_KEY_FILE):
+        words += ["--root-key", "ROOT_KEY"]
+    for key in registrars:
+        words += ["--registrar", key.hex()]
+    return system.as_typed(words) + dir_words(directory)
+
+
+def post_line(entry_file: Path, directory: Path) -> str:
+    """Return the line with the command that delivers a signed card or repair."""
+    post = system.as_typed(["pledger", "agency", "post", str(entry_file)])
+    return f"  next, on the node's machine: {post}{dir_words(directory)}"
 
 
 def copy_check(*, is_ignored: bool, yes: bool) -> CopyCheck:

@@ -45,7 +45,8 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
     else:
         yield say(
             "The day of the theft is unknown, so here are the newest grants ({shown} of {grants}). To list "
-            "all grants since the theft: pledger repair plan --reason key_stolen --dir {dir} --stolen-on DAY",
+            "all grants since the theft: pledger repair --dry-run --reason key_stolen --dir {dir} "
+            "--stolen-on DAY",
             shown=len(shown),
             grants=len(report.grants),
             dir=folder,
@@ -96,7 +97,7 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
         )
     for path in report.recovery_files:
         yield say(
-            "The recovery key is on this server too ({path}). Make a new key (pledger roster recovery-key "
+            "The recovery key is on this server too ({path}). Make a new key (pledger join --recovery "
             "-o FILE), and have the agencies sign and post this draft: pledger roster draft --next "
             "--recovery-key KEY --dir {dir} -o roster.json",
             path=path,

@@ -41,14 +41,12 @@ _UNVERIFIABLE = (
     ),
     (
         rb"[\x94\x95]\x01\xc4\x20",  # msgpack: [1, ledger id, ...]
-        Sentence(
-            "{path} is a draft that nobody has signed yet: see pledger agency sign, or pledger repair sign"
-        ),
+        Sentence("{path} is a draft that nobody has signed yet: see pledger agency sign"),
     ),
     (
         rb"[a-z0-9.-]+/roster\n",
         Sentence(
-            "{path} contains votes for a roster: pledger roster finish checks them together with that roster"
+            "{path} contains votes for a roster: pledger agency post checks them together with that roster"
         ),
     ),
     (

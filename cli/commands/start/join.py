@@ -13,6 +13,7 @@ from cli.terminal import output
 from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
     ADDRESS,
+    OUTPUT_FILE,
     command,
     home_option,
     is_typed,
@@ -57,6 +58,7 @@ AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recove
     "pledger join INVITATION --school school-7",
     "pledger join INVITATION --agency lyceum --keys-to /media/stick",
     "pledger join INVITATION --recovery --keys-to /media/stick",
+    "pledger join --recovery -o recovery.key",
 )
 @click.argument("invitation", type=ADDRESS, default="")
 @unit_options
@@ -77,6 +79,12 @@ AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recove
 @root_key_option
 @yes_option
 @click.option(
+    "-o",
+    "target",
+    type=OUTPUT_FILE,
+    help="With --recovery, instead of an invitation: only write a new recovery key to this file.",
+)
+@click.option(
     "--recovery",
     is_flag=True,
     help="Create the recovery key for a ledger of two agencies. Its holder must belong to neither agency.",
@@ -88,6 +96,7 @@ def join(
     issuer: str | None,
     home: Path,
     passphrase_file: Path | None,
+    target: Path | None,
     wait: bool | None,
     yes: bool,
     recovery: bool,
@@ -108,6 +117,10 @@ def join(
             "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
             "the holder of the recovery key (--recovery)"
         )
+    if target and (invitation or typed["keys_to"] or not recovery):
+        raise Usage(
+            "-o only makes a recovery key: give it with --recovery, and without an invitation or --keys-to"
+        )
     is_unfinished = is_present(typed["directory"] / REQUEST_FILE)
     if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
@@ -123,7 +136,10 @@ def join(
     )
     if recovery:
         file = recovery_passphrase_file or old_passphrase_file(passphrase_file, "--recovery-passphrase-file")
-        join_dialog.join_as_recovery_holder(parse_invitation(invitation), AgencyOptions(**typed), file)
+        if target:
+            join_dialog.write_recovery_key(target, AgencyOptions(**typed), file)
+        else:
+            join_dialog.join_as_recovery_holder(parse_invitation(invitation), AgencyOptions(**typed), file)
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)

@@ -107,6 +107,18 @@ def join_as_recovery_holder(
     )
 
 
+def write_recovery_key(target: Path, options: AgencyOptions, passphrase_file: Path | None) -> None:
+    """Create a recovery key for a roster that is drafted by hand, and print the public key."""
+    file = passphrase_file or options.root_passphrase_file
+    passphrase = take_passphrase(file, say("the recovery key in {path}", target), is_new=True, is_root=True)
+    public = make_recovery_key(target, passphrase, read_passphrase(os.environ), options.directory).hex()
+    output.show(
+        {"key_file": str(target), "recovery_key": public},
+        say("made {path}; its public key is {key}", path=target, key=public),
+        say("Next: {command}", f"pledger roster draft ... --recovery-key {public}"),
+    )
+
+
 def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
     """Resume an agency's unfinished application: fetch and return the ledger that it asked to join. A newly
     ``typed`` invitation replaces the first one's address."""

@@ -19,6 +19,7 @@ MEANINGS = {
     "--class": "class",
     "--confirm": "^(confirm|accept) ",
     "--dir": "agency's directory|folder of the agency",
+    "--dry-run": "show (what would|the plan)",
     "--from": "node.*(dossier|rebuild from)",
     "--issuer": "issuer|examination office",
     "--key": "(staff|public) key",

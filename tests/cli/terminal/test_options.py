@@ -90,9 +90,9 @@ def test_two_different_workspaces_are_refused(path: str, received: list[dict[str
     assert typed("--home", "one", path, "--home", "one").exit_code == output.DONE
 
 
-@pytest.mark.parametrize("path", ["repair list"])
+@pytest.mark.parametrize("path", ["repair show"])
 def test_a_command_with_subcommands_ignores_no_option(path: str, received: list[dict[str, Any]]) -> None:
-    for words in (("repair", "--dir", "other", "list"), ("--home", "other", "repair")):
+    for words in (("repair", "--dir", "other", "show"), ("--home", "other", "repair")):
         assert "repair --help" in typed(*words).stderr and not received
 
 

@@ -34,8 +34,12 @@ def three(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Thre
     return made
 
 
+def typed(agency: Agency, *words: object, code: int = 0) -> str:
+    return " ".join(say(*words, "--dir", agency.directory, code=code).split())
+
+
 def roster(agency: Agency, *words: object, code: int = 0) -> str:
-    return " ".join(say("roster", *words, "--dir", agency.directory, code=code).split())
+    return typed(agency, "roster", *words, code=code)
 
 
 def draft(agency: Agency, *words: object, code: int = 0) -> str:
@@ -43,14 +47,18 @@ def draft(agency: Agency, *words: object, code: int = 0) -> str:
 
 
 def sign(agency: Agency, *words: object, code: int = 0) -> str:
-    return roster(agency, "sign", "next.json", "-o", f"{agency.name}.sig", *words, code=code)
+    return typed(agency, "agency", "sign", "next.json", "-o", f"{agency.name}.sig", *words, code=code)
+
+
+def post(agency: Agency, *words: object, code: int = 0) -> str:
+    return typed(agency, "agency", "post", "next.json", *words, code=code)
 
 
 def carry(three: Three, *words: str) -> None:
     for name in ("centre", "district"):
         sign(three[name], *words)
-        roster(three[name], "post", "next.json", f"{name}.sig")
-    roster(three["centre"], "finish", "next.json", "centre.sig", "district.sig")
+        post(three[name], f"{name}.sig")
+    post(three["centre"], "centre.sig", "district.sig")
     for agency in three.values():
         wait_for(lambda at=agency: at.status()["condition"]["roster_version"] == 2)  # type: ignore[misc]
 
@@ -110,10 +118,10 @@ def test_a_vote_that_was_signed_elsewhere_is_checked_when_it_is_posted(three: Th
     late = record(three["sport"], "late")
     at_rest(nodes)
     shutil.copytree(centre.directory, "offline", ignore=shutil.ignore_patterns("data"))
-    [remark] = ask("roster", "sign", "next.json", "-o", "centre.sig", "--dir", "offline")["unchecked"]
+    [remark] = ask("agency", "sign", "next.json", "-o", "centre.sig", "--dir", "offline")["unchecked"]
     assert "not compared" in remark
-    assert "add --cut-off" in roster(centre, "post", "next.json", "centre.sig", code=4)
-    assert late.hex() in roster(centre, "post", "next.json", "centre.sig", "--cut-off")
+    assert "add --cut-off" in post(centre, "centre.sig", code=4)
+    assert late.hex() in post(centre, "centre.sig", "--cut-off")
     assert is_paused(centre)
 
 

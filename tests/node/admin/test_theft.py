@@ -56,21 +56,21 @@ def check_shut_out(agency: Agency, stolen: set[bytes]) -> None:
     grant_by_command(agency, "newcomer")
 
 
-@pytest.mark.parametrize("way", ["repair", "open", "interrupted", "no registrar file"])
+@pytest.mark.parametrize("way", ["repair", "interrupted", "no registrar file"])
 def test_no_key_of_the_folder_stays_in_force(tmp_path: Path, nodes: Nodes, way: str) -> None:
     """That includes the keys of a draft from before the theft. An honest clerk goes on recording."""
     district = founded(tmp_path)["district"]
     nodes.serve(district)
     grant(district, "clerk")
     draft = ("--dir", district.directory, "-o", tmp_path / "draft")
-    ask("repair", "plan", "--reason", "key_lost", "--rotate", "registrar", *draft)
+    ask("repair", "--reason", "key_lost", "--rotate", "registrar", *draft)
     stolen = keys_in_files(district)
     if way == "no registrar file":
         (district.directory / REGISTRAR_KEY_FILE).unlink()
     if way == "interrupted":
-        ask("repair", "plan", *STOLEN, *draft)
+        ask("repair", *STOLEN, *draft)
         assert isinstance(answer_to(district, district.grant("accomplice")), ProblemDocument)
-    repair(district, *{"open": ("open", *STOLEN), "interrupted": ()}.get(way, STOLEN))
+    repair(district, *(() if way == "interrupted" else STOLEN))
     check_shut_out(district, stolen)
     accept(district, district.enrol("anna"))
 
@@ -79,7 +79,7 @@ def test_the_doctor_names_an_unfinished_repair(tmp_path: Path, nodes: Nodes) -> 
     district = founded(tmp_path)["district"]
     nodes.serve(district)
     here = ("--dir", district.directory)
-    ask("repair", "plan", *STOLEN, *here, "-o", tmp_path / "draft")
+    ask("repair", *STOLEN, *here, "-o", tmp_path / "draft")
     said = say("node", "doctor", *here, code=None)
     assert "reported as stolen" in said
     assert f"pledger repair --dir {district.directory}" in said
@@ -91,9 +91,9 @@ def test_an_opening_from_before_the_theft_is_refused(tmp_path: Path, nodes: Node
     district = founded(tmp_path)["district"]
     nodes.serve(district).stop()
     here = ("--dir", district.directory)
-    shown = ask("repair", "plan", "--reason", "key_lost", *here, "-o", tmp_path / "draft")
+    shown = ask("repair", "--reason", "key_lost", *here, "-o", tmp_path / "draft")
     ask(
-        "repair",
+        "agency",
         "sign",
         tmp_path / "draft",
         *here,
@@ -103,7 +103,7 @@ def test_an_opening_from_before_the_theft_is_refused(tmp_path: Path, nodes: Node
         *shown["registrars"],
     )
     repair(district, *STOLEN)
-    assert "stolen key" in say("repair", "open", tmp_path / "entry", *here, code=output.USAGE)
+    assert "stolen key" in say("agency", "post", tmp_path / "entry", *here, code=output.USAGE)
 
 
 def test_the_stolen_wrapping_key_is_replaced(tmp_path: Path, nodes: Nodes) -> None:
@@ -130,7 +130,7 @@ def test_a_backdated_grant_is_listed_even_among_many(tmp_path: Path, nodes: Node
     nodes.serve(district)
     grant(district, "thief", *map(str, range(GRANTS_SHOWN)))
     assert f"({GRANTS_SHOWN} of {GRANTS_SHOWN + 1})" in repair(district, *STOLEN)
-    plan = ("repair", "plan", *STOLEN, "--dir", district.directory, "--stolen-on")
+    plan = ("repair", "--dry-run", *STOLEN, "--dir", district.directory, "--stolen-on")
     say(*plan, today + datetime.timedelta(2), code=output.USAGE)
     follow(say(*plan, today), f"staff revoke {key('district thief').public_key.hex()}")
     assert len(ask(*plan, today)["grants_to_check"]) == GRANTS_SHOWN
@@ -228,8 +228,8 @@ def test_the_printed_commands_replace_a_root_key_that_was_there_too(
     follow(said, "agency new")
     follow(said, "roster draft")
     for name in set(names) - {"district"} or names:
-        ask("roster", "sign", "roster.json", "--dir", agencies[name].directory, "-o", f"{name}.sig")
-    ask("roster", "post", "roster.json", *tmp_path.glob("*.sig"), "--dir", district.directory)
+        ask("agency", "sign", "roster.json", "--dir", agencies[name].directory, "-o", f"{name}.sig")
+    ask("agency", "post", "roster.json", *tmp_path.glob("*.sig"), "--dir", district.directory)
     wait_for((district.directory / "roster" / "2.json").exists, "the new roster")
     follow(said.replace("root.key\n", "root.key --yes\n"), "repair --dir")
     at_rest(nodes)

@@ -70,7 +70,7 @@ def put_copy_back(town: Town) -> None:
 def open_era(town: Town) -> None:
     if "district" in town.running:
         town.stop("district")
-    ask("repair", "open", "--dir", town.district.directory, "--reason", "key_lost", "--yes")
+    ask("repair", "--dir", town.district.directory, "--reason", "key_lost", "--yes")
     town.running["district"] = town.nodes.serve(town.district, is_vouched=True)
     wait_for(lambda: town.district.status()["is_sequencing"], "the new era")
 

@@ -228,7 +228,7 @@ def test_a_missing_roster(agency: Agency, tmp_path: Path) -> None:
     signed = (agency.directory / "roster").rename(tmp_path / "signed")
     blanks = {"roster.json": signed / "1.json", "SIGNATURES": signed / "1.note"}
     with ending("roster", agency) as remedy:
-        remedy.type("pledger roster finish", None, **blanks)
+        remedy.type("pledger agency post", None, **blanks)
 
 
 @pytest.mark.slow

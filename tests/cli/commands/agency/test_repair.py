@@ -26,7 +26,7 @@ def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
     path = district.directory / "keys" / "node.key"
     secrets = read_key_file(path, PASSPHRASE)
     path.unlink()
-    words = ("repair", "open", "--dir", district.directory, "--reason", "key_lost", "--yes")
+    words = ("repair", "--dir", district.directory, "--reason", "key_lost", "--yes")
     ask(*words, code=2)
     older = {name: bytes(32) if name == "log" else seed for name, seed in secrets.items()}
     write_key_file(path, "district", older, PASSPHRASE, os.urandom, cost=COST_MIN)
@@ -42,22 +42,22 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
-    plan = ("repair", "plan", "--dir", district.directory, "--reason", "key_stolen")
+    plan = ("repair", "--dir", district.directory, "--reason", "key_stolen")
     shown = ask(*plan, "-o", draft)
     held = set(read_public_keys(district.directory / "keys" / "node.key").keys)
     assert {"log.2", "node.2", "witness.2", "system.2", "sealing.2"} <= held
     root = district.directory / "keys" / "root.key"
-    ask("repair", "sign", draft, "--root-key", root, "-o", entry, *registrar(), code=2)
+    ask("agency", "sign", draft, "--root-key", root, "-o", entry, *registrar(), code=2)
     signed = ask(
-        "repair", "sign", draft, "--root-key", root, "-o", entry, "--registrar", *shown["registrars"]
+        "agency", "sign", draft, "--root-key", root, "-o", entry, "--registrar", *shown["registrars"]
     )
     assert signed["kept"] == shown["kept"] and signed["reason_code"] == "key_stolen"
-    ask("repair", "open", entry, "--dir", district.directory)
+    ask("agency", "post", entry, "--dir", district.directory)
     running.stop()
     running = nodes.serve(district)
     at_rest(nodes)
     assert running.status()["era"] == 2
-    ask("repair", "open", entry, "--dir", district.directory, code=2)
+    ask("agency", "post", entry, "--dir", district.directory, code=2)
 
 
 @pytest.mark.slow
@@ -70,9 +70,9 @@ def test_the_root_key_signs_only_what_was_shown(tmp_path: Path, nodes: Nodes) ->
     here = ("--dir", district.directory)
     decision = (*here, "--reason", "key_stolen", "--rotate", "node", "--revoke", revoked.hex())
     screens = [
-        say("repair", "plan", *decision, "-o", draft),
-        say("repair", "sign", draft, *here, "-o", tmp_path / "unsigned", code=2),
-        say("repair", "open", *decision, "--yes"),
+        say("repair", *decision, "-o", draft),
+        say("agency", "sign", draft, *here, "-o", tmp_path / "unsigned", code=2),
+        say("repair", *decision, "--yes"),
     ]
     card = card_in(read_entry_file(district.directory / "era.entry").bodies)
     for screen in screens:
@@ -82,14 +82,16 @@ def test_the_root_key_signs_only_what_was_shown(tmp_path: Path, nodes: Nodes) ->
 def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
     """Without a known fork the operator has to give a reason."""
     district = founded(tmp_path)["district"]
-    ask("repair", "plan", "--dir", district.directory, "--reason", "restored", code=5)
+    ask("repair", "--dry-run", "--dir", district.directory, "--reason", "restored", code=5)
     nodes.serve(district).stop()
     before = (district.directory / "keys" / "node.key").read_bytes()
-    ask("repair", "plan", "--dir", district.directory, code=2)
-    assert "Nothing was changed" in say("repair", "plan", "--dir", district.directory, "--reason", "restored")
+    assert "add --reason" in say("repair", "--dry-run", "--dir", district.directory)
+    assert "Nothing was changed" in say(
+        "repair", "--dry-run", "--dir", district.directory, "--reason", "restored"
+    )
     assert (district.directory / "keys" / "node.key").read_bytes() == before
     assert not (district.directory / "era.entry").exists()
-    assert ask("repair", "list", "--dir", district.directory) == {"forks": []}
+    assert ask("repair", "show", "--dir", district.directory) == {"forks": []}
     ask("repair", "show", "district", "--dir", district.directory, code=2)
 
 
@@ -100,11 +102,11 @@ def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) 
     at_rest(running)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     district, sport = made["district"].directory, made["sport"].directory
-    shown = ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
-    ask("repair", "sign", draft, "--dir", district, "-o", entry, "--registrar", *shown["registrars"])
-    ask("repair", "open", entry, "--dir", sport, code=2)
+    shown = ask("repair", "--dir", district, "--reason", "key_stolen", "-o", draft)
+    ask("agency", "sign", draft, "--dir", district, "-o", entry, "--registrar", *shown["registrars"])
+    ask("agency", "post", entry, "--dir", sport, code=2)
     assert not (sport / "era.entry").exists()
-    ask("repair", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
+    ask("agency", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
     assert not (tmp_path / "twice").exists()
 
 

@@ -83,7 +83,7 @@ def test_a_wrong_root_key_or_passphrase_changes_nothing(district: Agency, tmp_pa
             "node",
             "restore",
         ),
-        ("repair", "open", "--reason", "restored"),
+        ("repair", "--reason", "restored"),
     ):
         words = (*command, "--dir", district.directory, "--yes", "--root-key")
         assert "does not unlock" in say(*words, keys / "root.key", "--root-passphrase-file", wrong, code=None)

@@ -269,8 +269,8 @@ def test_a_new_invitation_hides_no_version_from_a_waiting_agency(founder: NewUse
     (sport, code), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
     draft, vote = founder.home / "draft.json", founder.home / "vote.sig"
     founder.say("roster", "draft", "--next", "--last-write-day", "2090-01-01", "-o", draft)
-    founder.say("roster", "sign", draft, "-o", vote)
-    founder.say("roster", "post", draft, vote)
+    founder.say("agency", "sign", draft, "-o", vote)
+    founder.say("agency", "post", draft, vote)
     founder.say("admit", code, other, "--yes")
     assert "may write until 2090-01-01" in sport.say("join", invitation_of(founder), "--yes")
 
@@ -335,10 +335,10 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
     draft, vote = tmp_path / "draft.json", tmp_path / "vote.sig"
     key = shutil.move(centre.directory / "keys" / "root.key", tmp_path)
     centre.say("admit", code, "-o", draft)
-    centre.say("roster", "sign", draft, "--root-key", key, "-o", vote)
-    assert "is not for this draft" in centre.say("roster", "post", draft, draft, code=2)
+    centre.say("agency", "sign", draft, "--root-key", key, "-o", vote)
+    assert "is not for this draft" in centre.say("agency", "post", draft, draft, code=2)
     assert [version_at(node) for node in nodes.served] == [2, 2, 2]
-    centre.say("roster", "post", draft, vote)
+    centre.say("agency", "post", draft, vote)
     wait_for(lambda: [version_at(node) for node in nodes.served] == [3, 3, 3], "the roster to take effect")
 
 
@@ -376,7 +376,7 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
         founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
-    assert "is already in force" in founder.say("roster", "sign", *rival, code=4)
+    assert "is already in force" in founder.say("agency", "sign", *rival, code=4)
     with ending("join", sport.agency) as remedy:
         sport.say(*remedy.quote("join --dir .*").split(), "--yes", "--recovery-code", notary)
     true = invitation_of(founder)

@@ -1,0 +1,36 @@
+"""Recognises the files that are carried to an offline key and back. Their readers check the rest."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Literal
+
+from ledger import codec
+from ledger.errors import Malformed
+from ledger.governance.events import Reconcile, parse_governance
+from ledger.governance.roster import ROSTER_BYTES_MAX
+from node.admin.cards import read_entry_file
+from node.reconcile.repair import DRAFT_BYTES_MAX
+from pledger.base.files import read_file
+
+FileKind = Literal["roster", "card draft", "repair draft", "card", "repair"]
+
+
+def kind_of_file(path: Path) -> FileKind | None:
+    """Return what a file contains, whatever its name; None for a damaged or unrelated file."""
+    raw = read_file(path, bytes_max=ROSTER_BYTES_MAX)
+    if raw.lstrip().startswith(b"{"):
+        return "roster"
+    try:
+        value = codec.decode(raw, bytes_max=DRAFT_BYTES_MAX)
+    except Malformed:
+        return None
+    match value:
+        case [int(), bytes(), str(), bytes()]:
+            return "card draft"
+        case [int(), bytes(), str(), int(), list()]:
+            return "repair draft"
+        case [bytes(), _, _]:
+            records = map(parse_governance, read_entry_file(path).bodies)
+            return "repair" if any(isinstance(record, Reconcile) for record in records) else "card"
+    return None
