@@ -12,22 +12,18 @@ With the root key at hand, ``agency card --root-key`` does all three.
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
 from cli.commands.agency.agency_prompts import (
     NODE_KEYS,
-    check_registrars,
     passphrase_for,
-    post_line,
     sign_command,
-    unlock_agency_root,
     unlock_root_key,
-    write_entry_file,
 )
+from cli.commands.agency.card_steps import show_posted
 from cli.commands.agency.node_commands import NodeCommands
 from cli.commands.agency.signed_records import records_table
 from cli.terminal import output
@@ -50,18 +46,14 @@ from ledger.origin import Place
 from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
 from node.admin.cards import (
     CardChanges,
-    PostedEntry,
     apply_card,
     moved_config,
     plan_card,
     post_entry,
-    post_entry_file,
-    read_card_draft,
     sign_card,
 )
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
-from node.directory.config import Config, load_config
-from node.directory.rosters import load_rosters
+from node.directory.config import load_config
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
@@ -239,7 +231,7 @@ def card(
     draft = apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file))
     if root is not None:
         posted = post_entry(config, sign_card(plan.draft, root, now()), listen=listen)
-        _show_posted(config, posted)
+        show_posted(config, posted)
         return
     assert target is not None
     replace_file(target, draft, mode=PUBLIC_MODE)
@@ -252,34 +244,6 @@ def card(
     )
 
 
-def sign_drafted_card(
-    draft: Path,
-    target: Path,
-    registrars: Sequence[bytes],
-    root_key_file: Path | None,
-    directory: Path,
-    root_passphrase_file: Path | None,
-) -> None:
-    """Sign a drafted card with the root key. Needs only the draft and the key file."""
-    unsigned = read_card_draft(draft)
-    drafted = unsigned.card
-    output.remark_parts(records_table([drafted]))
-    check_registrars(drafted, registrars)
-    entry = sign_card(unsigned, unlock_agency_root(directory, root_key_file, root_passphrase_file), now())
-    write_entry_file(target, entry)
-    output.show(
-        {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
-        f"signed card {drafted.number} of {unsigned.agency} in ledger {unsigned.ledger_id.hex()}: {target}",
-        post_line(target, directory),
-    )
-
-
-def post_card(entry_file: Path, url: str | None, directory: Path) -> None:
-    """Send an entry that the root key signed to the node, which appends it to the log."""
-    config = load_config(directory)
-    _show_posted(config, post_entry_file(config, entry_file, url))
-
-
 COMMANDS = [
     group(
         "agency",
@@ -289,23 +253,3 @@ COMMANDS = [
         passphrase,
     )
 ]
-
-
-def _show_posted(config: Config, posted: PostedEntry) -> None:
-    """Print the entry's index in the log, the consequences of a new address, and the next command."""
-    output.show(
-        {"entry_id": posted.entry.header.entry_id.hex(), "index": posted.index, "url": posted.new_url},
-        f"added to the log of {config.agency} at index {posted.index}; the change is now in force",
-        *(_move_lines(config, posted.new_url) if posted.new_url else ()),
-        f"  next: pledger node doctor --dir {shlex.quote(str(config.directory))}",
-    )
-
-
-def _move_lines(config: Config, url: str) -> Iterator[str]:
-    yield f"  the address is now {url}, also in node.toml"
-    if len(load_rosters(config)[0][-1].agencies) > 1:
-        yield "  the node notifies the other agencies, and staff computers get the new address from them"
-    else:
-        yield f"  if the old address no longer works, each member of staff must run: pledger join {url}"
-    yield "  existing slips, links and awards still use the old address: keep it working, or reissue them"
-    yield f"  next: {NodeCommands(config.directory).restart}"

@@ -1,4 +1,4 @@
-"""Hides the commands of 0.2.0 whose successors behave differently in the groups ``repair`` and ``roster``.
+"""Keeps four commands of 0.2.0, hidden, because their successors behave differently.
 
 This module goes together with `cli.terminal.old_names`.
 """
@@ -14,7 +14,9 @@ import click
 
 from cli.commands.agency import roster, signing
 from cli.commands.agency.agency_prompts import copy_check
-from cli.commands.agency.repair import SecretFiles, post_repair, repair_command, run_repair, show_plan
+from cli.commands.agency.repair import repair_command
+from cli.commands.agency.repair_steps import SecretFiles, post_repair, run_repair, show_plan
+from cli.commands.agency.roster_steps import install_roster, sign_roster
 from cli.terminal.old_names import warn
 from cli.terminal.options import EXISTING_FILE, Command, refuse_options
 from node.admin.eras import EraDecision
@@ -68,6 +70,6 @@ _ROSTER = click.Argument(["roster_file"], type=EXISTING_FILE)
 _SIGNATURES = click.Argument(["signatures"], type=EXISTING_FILE, nargs=-1, required=True)
 _keep("repair plan", "repair --dry-run / pledger repair -o FILE", _plan, repair_command)
 _keep("repair open", "repair / pledger agency post FILE", _open, repair_command, _ENTRY)
-_keep("roster sign", "agency sign", roster.sign_roster, signing.sign, _ROSTER)
-_keep("roster finish", "agency post", roster.install_roster, signing.post, _ROSTER, _SIGNATURES)
+_keep("roster sign", "agency sign", sign_roster, signing.sign, _ROSTER)
+_keep("roster finish", "agency post", install_roster, signing.post, _ROSTER, _SIGNATURES)
 COMMANDS: list[click.Command] = []

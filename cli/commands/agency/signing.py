@@ -14,9 +14,9 @@ from typing import Any
 
 import click
 
-from cli.commands.agency.agency import post_card, sign_drafted_card
-from cli.commands.agency.repair import post_repair, sign_repair, stolen_on_option
-from cli.commands.agency.roster import (
+from cli.commands.agency.card_steps import post_card, sign_drafted_card
+from cli.commands.agency.repair_steps import post_repair, sign_repair, stolen_on_option
+from cli.commands.agency.roster_steps import (
     install_roster,
     post_votes,
     previous_option,
