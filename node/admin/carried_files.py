@@ -13,7 +13,7 @@ from node.admin.cards import read_entry_file
 from node.reconcile.repair import DRAFT_BYTES_MAX
 from pledger.base.files import read_file
 
-FileKind = Literal["roster", "card draft", "repair draft", "card", "repair"]
+FileKind = Literal["roster", "card_draft", "repair_draft", "card", "repair"]
 
 
 def kind_of_file(path: Path) -> FileKind | None:
@@ -27,9 +27,9 @@ def kind_of_file(path: Path) -> FileKind | None:
         return None
     match value:
         case [int(), bytes(), str(), bytes()]:
-            return "card draft"
+            return "card_draft"
         case [int(), bytes(), str(), int(), list()]:
-            return "repair draft"
+            return "repair_draft"
         case [bytes(), _, _]:
             records = map(parse_governance, read_entry_file(path).bodies)
             return "repair" if any(isinstance(record, Reconcile) for record in records) else "card"

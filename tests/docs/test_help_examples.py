@@ -25,6 +25,7 @@ from tests.support.memory_ledger import key
 from tests.support.new_users import LAST_DAY, NewUser
 
 COMMANDS = {path: found for path, found in listed_commands().items() if not isinstance(found, click.Group)}
+COMMANDS["repair"] = pledger.commands["repair"]
 GROUPS = {
     "school": [],
     **{
@@ -34,7 +35,7 @@ GROUPS = {
     },
 }
 for path in COMMANDS:
-    GROUPS[path.split()[0] if " " in path else "school"].append(path)
+    GROUPS.get(path.split()[0], GROUPS["school"]).append(path)
 
 ELSEWHERE = {
     "demo fork": "tests/docs/test_readme.py",
@@ -161,6 +162,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
     "verify dossier.zip": lambda reader: reader.type(examples_of("export")[0]),
     "roster draft lyceum": lambda reader: reader.type(examples_of("agency new")[0]),
     "agency sign roster-2": lambda reader: reader.type(examples_of("roster draft")[1]),
+    "agency sign roster.json": lambda reader: reader.user.run(*reader.words(examples_of("roster draft")[0])),
     "agency post card": restart_node,
     "node restore": prepare_restore,
 }
@@ -169,7 +171,7 @@ BEFORE: dict[str, Callable[[Reader], object]] = {
 
 def in_order(paths: list[str]) -> Iterator[str]:
     """Yield the examples of some commands; those that change the ledger or stop the node come last."""
-    for path in sorted(paths, key=lambda path: path in ("admit", "workspace restore")):
+    for path in sorted(paths, key=lambda path: path in ("admit", "agency passphrase", "workspace restore")):
         yield from () if path in ELSEWHERE else examples_of(path)
 
 

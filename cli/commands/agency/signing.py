@@ -55,6 +55,7 @@ cut_off_option = click.option(
     "sign",
     "pledger agency sign card.draft --root-key /media/stick/root.key -o card.entry",
     "pledger agency sign roster-2.json --root-key /media/stick/root.key -o district.sig",
+    "pledger agency sign roster.json --dir lyceum --root-key /media/stick/lyceum.key -o lyceum.sig",
 )
 @click.argument("draft", type=EXISTING_FILE)
 @click.option("-o", "target", required=True, type=OUTPUT_FILE, help="Write the signature to this file.")
@@ -87,9 +88,9 @@ def sign(draft: Path, **options: Any) -> None:
     else the recovery key and the previous version.
     """
     match kind_of_file(draft):
-        case "card draft":
+        case "card_draft":
             _run(partial(sign_drafted_card, draft), say("a card"), options)
-        case "repair draft":
+        case "repair_draft":
             _run(partial(sign_repair, draft), say("a repair"), options)
         case "roster":
             if options["recovery_key_file"]:
@@ -106,7 +107,12 @@ def sign(draft: Path, **options: Any) -> None:
             )
 
 
-@command("post", "pledger agency post card.entry", "pledger agency post roster-2.json district.sig")
+@command(
+    "post",
+    "pledger agency post card.entry",
+    "pledger agency post roster-2.json district.sig",
+    "pledger agency post roster.json lyceum.sig --dir lyceum --root-key /media/stick/lyceum.key",
+)
 @click.argument("file", type=EXISTING_FILE)
 @click.argument("signatures", nargs=-1, type=EXISTING_FILE)
 @click.option("--url", help="The node's URL. Default: the URL in node.toml.")
@@ -156,7 +162,7 @@ def post(file: Path, signatures: Sequence[Path], **options: Any) -> None:
                 _run(partial(post_votes, file, signatures), say("a member's vote"), options)
             else:
                 _run(partial(install_roster, file, signatures), say("an agency's first roster"), options)
-        case "card draft" | "repair draft":
+        case "card_draft" | "repair_draft":
             raise Malformed("{path} is a draft that nobody has signed yet: see pledger agency sign", file)
         case _:
             raise Malformed(
