@@ -28,7 +28,19 @@ def test_each_old_command_warns_and_keeps_its_answer(
     user.init()
     node = user.serve(nodes)
     user.run(
-        "enrol", "p1", "Nadia Fernleigh", "--class", "10A", "--notice", "model", "--shown-on", "2026-09-01"
+        "enrol",
+        "p1",
+        "Nadia Fernleigh",
+        "--class",
+        "10A",
+        "--notice",
+        "model",
+        "--shown-on",
+        "2026-09-01",
+        "--since",
+        "2026-09-01",
+        "--how",
+        "new",
     )
     entry = user.ask("outbox", "list")["entries"][0]["entry_id"]
     (tmp_path / "stick").mkdir()
