@@ -68,7 +68,7 @@ def judge_record(session: Session, prefix: str, level: Level | None) -> tuple[Re
     report, place = _verify(session, stored, level)
     names = _record_hashes(stored) if name == stored.entry_id else [name]
     about = _about_record(session, stored, names[0]) if len(names) == 1 else _about_entry(session, stored)
-    roles = _fetch_roles(session, report, names[0])
+    roles = _fetch_roles(session, report, names[0]) if names else []
     if not roles:
         report = replace(report, unchecked=(*report.unchecked, _ROLE))
     logged = _logged_value(report, place, roles)

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from ledger.origin import Place
+from ledger.records.private_entry import PrivateBodies, sign_padding
+from pledger.protocol.submission import Submission
+from pledger.workspace.store.outbox import Outbox
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, Computer, colleague_of, exchange, grant, stopped_node
 from tests.support.operator_commands import answer_to
@@ -101,3 +105,37 @@ def test_several_agencies_must_cosign_and_a_rewritten_log_is_noticed(tmp_path: P
     grant(town.district, "somebody")
     answer_to(town.district, clerk.entries()[-1].submission)
     assert clerk.ask("verify", lost, code=1)["logged"] is None
+
+
+def test_the_rule_that_the_log_breaks_is_named(clerk: Clerk, nodes: Nodes) -> None:
+    record = append(clerk)
+    revoke = clerk.agency.revoke()
+    with pytest.MonkeyPatch.context() as lying:
+        lying.setattr("node.own_log.sequencer.is_signed", lambda _: True)
+        answer_to(clerk.agency, replace(revoke, entry=replace(revoke.entry, signature=bytes(64))))
+    at_rest(nodes)
+    assert "signature" in clerk.type("verify", record, code=1).stdout
+
+
+def test_a_colleagues_entry_may_lack_records(clerk: Clerk, nodes: Nodes) -> None:
+    colleague = colleague_of(clerk)
+    append(colleague)
+    stored = colleague.entries()[-1]
+    header = stored.submission.entry.header
+    private = PrivateBodies(padding_seed=bytes(32), records=())
+    entry = sign_padding(
+        private.padding_seed,
+        ledger_id=header.ledger_id,
+        agency=header.agency,
+        created_day=header.created_day,
+        signer=colleague.signer,
+    )
+    with stopped_node(clerk.agency, nodes) as node:
+        [receipt] = node.own.sequencer.append_late_entries([entry], node.own.sequencer.state.hour)
+    assert isinstance(receipt, bytes)
+    nodes.serve(clerk.agency)
+    Outbox(colleague.store).put(
+        replace(stored, submission=Submission(entry=entry, private=private), receipt=receipt)
+    )
+    exchange(colleague, clerk)
+    assert clerk.ask("verify", entry.header.entry_id.hex())["logged"]["roles"] == []
