@@ -37,6 +37,7 @@ from cli.terminal.options import (
     now,
     overrule_option,
     parse_networks,
+    refuse_options,
     root_key_option,
     root_passphrase_option,
     unit_of,
@@ -236,6 +237,8 @@ def admit(
     enters the same codes, and the nodes collect the votes. If the ledger has only one agency, admit two more
     at once, or admit one together with the independent person who holds the new recovery key.
     """
+    if typed["target"]:
+        refuse_options(["root_key_file", "root_passphrase_file", "may_overrule"], "-o")
     voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
     codes = list(dict.fromkeys(map(parse_code, codes)))
     config, rights = load_config(directory), _Rights(**typed)

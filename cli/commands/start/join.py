@@ -21,6 +21,7 @@ from cli.terminal.options import (
     now,
     passphrase_option,
     recovery_passphrase_option,
+    refuse_options,
     root_key_option,
     unit_of,
     unit_options,
@@ -120,6 +121,12 @@ def join(
     if target and (invitation or typed["keys_to"] or not recovery):
         raise Usage(
             "-o only makes a recovery key: give it with --recovery, and without an invitation or --keys-to"
+        )
+    if target:
+        refuse_options(["home", "node_passphrase_file", "wait"], "-o")
+    if recovery_passphrase_file and not recovery:
+        raise Usage(
+            "{option} applies only with {flag}", option="--recovery-passphrase-file", flag="--recovery"
         )
     is_unfinished = is_present(typed["directory"] / REQUEST_FILE)
     if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):

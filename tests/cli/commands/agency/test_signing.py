@@ -80,3 +80,25 @@ def test_a_repair_ignores_no_option(district: Agency) -> None:
     decided = ["--rotate", "node", "--revoke", key("somebody").public_key.hex()]
     assert advised(say(*lost, *decided, "--dry-run"), "repair")[-4:] == decided
     assert "give AGENCY" in say("repair", "show", "-o", "fork", code=2)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "admit CODE -o draft --root-key file",
+        "admit CODE -o draft --root-passphrase-file file",
+        "admit CODE -o draft --overrule",
+        "join --school school-1 --recovery-passphrase-file file",
+        "join --agency lyceum --recovery-passphrase-file file",
+        "join --recovery -o key --node-passphrase-file file",
+        "join --recovery -o key --home home",
+        "join --recovery -o key --wait",
+    ],
+)
+def test_admit_and_join_refuse_the_options_of_their_other_modes(
+    line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("file").touch()
+    option = re.findall("--[a-z-]+", line)[-1]
+    assert f"error: {option} " in say(*line.split(), code=2)
