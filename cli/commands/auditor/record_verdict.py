@@ -77,6 +77,16 @@ def judge_record(session: Session, prefix: str, level: Level | None) -> tuple[Re
     return report, Answer(value=value, parts=(*about.parts, *lines, *earlier_lines(stored)))
 
 
+def with_fate(name: str, answer: Answer) -> str:
+    """Return a record's id for the headline, with a warning if the record is not known to be current."""
+    fate = answer.value.get("fate")
+    if fate in (None, "live"):
+        return name
+    if fate in ("withheld", "unknown"):
+        return say("{record}, but it may no longer be current", name)
+    return say("{record}, but it is no longer current", name)
+
+
 def _record_hashes(stored: OutboxEntry) -> list[bytes]:
     return [*(record.hash for record in stored.records), *stored.gone]
 

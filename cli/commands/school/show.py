@@ -303,6 +303,11 @@ def log_command(
     with _connect(place or url, ledger_id, home) as (source, ledger), output.progress() as progress:
         rosters = read_checked_rosters(source, ledger)
         agency = agency or _default_agency(source, rosters)
+        names = sorted({name for roster in rosters for name in roster.agencies})
+        if agency not in names:
+            raise Usage(
+                "{agency} is not among the known agencies: {names}", agency=agency, names=", ".join(names)
+            )
         log = read_log(source, ledger, rosters, agency, progress)
         broken = log.broken()
         rows = [_leaf_row(log.authority, *leaf, broken.get(leaf[0])) for leaf in log.leaves(last)]

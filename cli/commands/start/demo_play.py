@@ -118,6 +118,7 @@ def fork() -> None:
     output.show(
         value,
         f"The node of {agency} was cloned, and each copy enrolled a different pupil.",
+        "Your workspace signed at the node, and a colleague's at the clone.",
         "Gossip has brought the proof to all three nodes. The clone is stopped.",
         "Next: pledger verify, then pledger repair",
     )

@@ -77,7 +77,7 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 
     This reads the rows of all bodies, which takes a second for a million.
     """
-    system = _system_keys(state)
+    system = system_keys(state)
     entries, own = [], 0
     for place in _affected_places(database, set(rows), logs, state):
         leaf = logs.leaf(state.origin, place)
@@ -96,7 +96,7 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
     Such entries were recovered from other agencies' copies. Entries of the node itself are left out, because
     nobody can resend their contents.
     """
-    system = _system_keys(state)
+    system = system_keys(state)
     leaves = _absent_leaves(store, logs, state)
     return (leaf.header.entry_id for leaf in leaves if leaf.header.author not in system)
 
@@ -124,7 +124,7 @@ def _absent_leaves(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
             yield parse_leaf(store.leaf(name, index, prefix.branch))
 
 
-def _system_keys(state: ChainState) -> set[bytes]:
+def system_keys(state: ChainState) -> set[bytes]:
     """Return all keys with which the agency's node has ever been allowed to sign its own entries."""
     return {key for placed in state.authority.cards for key in placed.card.system_keys}
 

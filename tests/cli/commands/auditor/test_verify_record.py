@@ -69,6 +69,7 @@ def test_a_colleagues_record_and_withdrawal_are_found_with_or_without_a_copy(cle
     assert clerk.ask("verify", record)["fate"] == "withheld"
     exchange(colleague, clerk)
     assert clerk.ask("verify", record)["fate"] == "withdrawn"
+    assert "is no longer current" in clerk.type("verify", record).stdout.splitlines()[0]
 
 
 def test_a_misfiled_record_keeps_its_own_place(clerk: Clerk) -> None:
