@@ -12,6 +12,7 @@ before the era's leaves can be checked.
 
 from __future__ import annotations
 
+from bisect import insort
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice, zip_longest
@@ -532,9 +533,12 @@ class ReplicaIndex:
     def register(self, replica: Replica) -> None:
         """Register the copy of a log's main branch."""
         origin = replica.origin
-        others = [copy for copy in self.of_agency(origin.agency) if copy.origin != origin]
+        copies = self.of_agency(origin.agency)
+        if (replaced := self.of(origin)) is not None:
+            copies.remove(replaced)
+        insort(copies, replica, key=lambda copy: copy.origin)
         self._replicas[str(origin)] = replica
-        self._eras[origin.agency] = sorted([*others, replica], key=lambda copy: copy.origin)
+        self._eras[origin.agency] = copies
 
     def use_rosters(self, rosters: Sequence[Roster]) -> None:
         """Judge leaves by these roster versions from now on."""
