@@ -44,7 +44,7 @@ NEVER = (
     "|to restore a lost|to bring back|you have none elsewhere|^or |^after fixing|^ask the registrar"
 )
 """Conditions that never hold, and short hints for which a later line or the doctor has the whole advice."""
-FOR_STAFF = re.compile(r"pledger (?:outbox|join) ")
+FOR_STAFF = re.compile(r"pledger (?:outbox|join) (?!--recovery)")
 
 
 class Interrupted(Exception):
