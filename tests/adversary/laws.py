@@ -304,7 +304,9 @@ class Laws:
         if dossier.level == "leaf" or LIAR not in self._truth.world.roster.agencies:
             return
         is_signed = any(state.continues(end) for state in dossier.certified())
-        require(is_signed, "1 kept: VERIFIED on the owner's word", dossier)
+        vote = self._truth.last_vote(LIAR)
+        is_emptied = vote is not None and vote.head.size == 0 and not end.path  # nothing is left to sign
+        require(is_signed or is_emptied, "1 kept: VERIFIED on the owner's word", dossier)
         roster = self._truth.world.roster
         cards = {card.hash for state in dossier.held for card in state.authority.cards}
         for name in roster.agencies.keys() - {LIAR}:
