@@ -136,12 +136,14 @@ append() {
     clerk append contest_award "title=$1" level=school result=Gold "date=$(date -u +%F)" --pupil p1 >/dev/null
 }
 
-# holds AGENCY SIZE: the node has at least SIZE entries of the district's log
-holds() {
-    local shown
-    shown=$(pledger --json node doctor --status --url "$(url "$1")" | tr -d '\n ' | grep -o '"origin":"trial/district/1","size":[0-9]*' | head -1 | grep -o '[0-9]*$')
-    [ "${shown:-0}" -ge "$2" ]
+# size_at AGENCY: how many entries of the district's log that node has published
+size_at() {
+    pledger --json node doctor --status --url "$(url "$1")" |
+        python3 -c 'import json, sys; print(*(log["size"] for log in json.load(sys.stdin)["logs"] if log["origin"] == "trial/district/1"))'
 }
+
+# holds AGENCY SIZE
+holds() { [ "$(size_at "$1")" -ge "$2" ]; }
 
 verified() { pledger verify "$(url "$1")" --ledger "$ledger" --level "$level"; }
 
@@ -176,7 +178,7 @@ up
 for name in "${agencies[@]}"; do until_true 60 "$name does not sequence in a new container" sequences "$name"; done
 ! has_said 'founds\|asks to join' || fail "a second up has founded something anew"
 append first
-size=$(pledger --json node doctor --status --url "$(url district)" | tr -d '\n ' | grep -o '"size":[0-9]*' | head -1 | cut -d: -f2)
+size=$(size_at district)
 say "the printed commands work, and a second up keeps the ledger"
 
 docker kill --signal KILL "$(compose ps -q centre)" >/dev/null
