@@ -65,7 +65,7 @@ def resend_as_colleagues(run: DemoRun, agency: str) -> None:
 
 @contextlib.contextmanager
 def _stopped(run: DemoRun, agency: str) -> Iterator[None]:
-    """Stop an agency's node for the length of the block. Only Ctrl-C leaves it stopped."""
+    """Stop an agency's node, and start it again after the block, also after a `LedgerError`."""
     run.stop(agency)
     try:
         yield
