@@ -37,8 +37,8 @@ _LEAST_BYTES = 144
 bodies 1, and at least 34 bytes of header."""
 _LONG_HOUR = 0x1_0000
 """Earlier hours (before 1977) have a shorter encoding."""
-AHEAD_MAX = 32
-"""Most bundles that are checked in advance: some 0.2 s of signature checks on two cores."""
+AHEAD_MAX = 128
+"""Most bundles that are checked in advance. So many fit into `AHEAD_BYTES_MAX`, and keep a cluster busy."""
 AHEAD_BYTES_MAX = 8 * 1024 * 1024
 _HEADERS_KEPT = 8192
 """Size of the cache of headers, some 3 MB. Neighbouring bundles have a header for each author, day and number

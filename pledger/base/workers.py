@@ -16,7 +16,7 @@ import multiprocessing
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING
 
@@ -80,27 +80,51 @@ def judging_ahead() -> Iterator[JudgeAhead]:
         yield judging_by(pool)
 
 
-def judging_by(executor: Executor) -> JudgeAhead:
-    """Return a function that checks bundles of leaves in the background on ``executor``.
+def judging_by(executor: Executor, task_bundles: int = 1) -> JudgeAhead:
+    """Return a function that checks bundles of leaves on ``executor``, ``task_bundles`` in each task.
 
     If a process was killed or the cluster is gone, the result is None, and the full check decides.
     """
+    task = _Task(executor)
 
     def judge_ahead(bundle: bytes, width: int) -> Judge:
-        """Pass a bundle to the executor; return a function that waits for the result."""
-        future: Future[PlainLeaves | None] | None = None
-        with suppress(Exception):  # any error: each executor has its own classes
-            future = executor.submit(judge_bundle, bundle, width)
-
-        def judge() -> PlainLeaves | None:
-            """Return the result for the bundle; None after any error."""
-            with suppress(Exception):
-                return future.result() if future else None
-            return None
-
+        """Add a bundle to the next task; return a function that waits for the result."""
+        nonlocal task
+        if not task.unsent:
+            task = _Task(executor)
+        judge = partial(task.result, len(task.unsent))
+        task.unsent.append((bundle, width))
+        if len(task.unsent) == task_bundles:
+            task.send()
         return judge
 
     return judge_ahead
+
+
+class _Task:
+    """Bundles that go to a worker together."""
+
+    def __init__(self, executor: Executor) -> None:
+        self._executor = executor
+        self._future: Future[list[PlainLeaves | None]] | None = None
+        self.unsent: list[tuple[bytes, int]] = []
+
+    def send(self) -> None:
+        with suppress(Exception):  # any error: each executor has its own classes
+            self._future = self._executor.submit(_judge_bundles, self.unsent)
+        self.unsent = []
+
+    def result(self, index: int) -> PlainLeaves | None:
+        """Wait for the result of a bundle; return None after any error."""
+        if self.unsent:  # the log has ended, or its bundles are so large that few are read ahead
+            self.send()
+        with suppress(Exception):
+            return self._future.result()[index] if self._future else None
+        return None
+
+
+def _judge_bundles(bundles: Sequence[tuple[bytes, int]]) -> list[PlainLeaves | None]:
+    return [judge_bundle(bundle, width) for bundle, width in bundles]
 
 
 if TYPE_CHECKING:
@@ -108,7 +132,9 @@ if TYPE_CHECKING:
 
 CONNECT_TIMEOUT_S = 10
 RETRIES = 10
-"""How often a bundle is given to another worker after a failure."""
+"""How often a task is given to another worker after a failure."""
+TASK_BUNDLES = 8
+"""Bundles in a task for Dask, whose client and scheduler spend some milliseconds on each task."""
 
 
 @contextmanager
@@ -132,7 +158,7 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
         ) from None
     with client:
         _check_workers(client, address)
-        yield judging_by(client.get_executor(pure=False, retries=RETRIES))
+        yield judging_by(client.get_executor(pure=False, retries=RETRIES), TASK_BUNDLES)
 
 
 def _check_workers(client: Client, address: str) -> None:

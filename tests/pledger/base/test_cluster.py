@@ -16,8 +16,11 @@ from distributed import LocalCluster
 
 from cli.main import pledger
 from ledger.errors import LedgerError
+from ledger.tlog.tiles import encode_bundle
+from ledger.verify.fast_path import judge_plain_leaves
 from pledger.base.workers import judging_on
 from tests.support.agencies import REPOSITORY, wait_for
+from tests.support.big_log import OPENED, plain_log
 from tools.bench import big_tree
 
 ENTRIES = 20_000
@@ -54,6 +57,18 @@ def test_workers_die_and_the_report_is_the_same_byte_for_byte(tmp_path: Path) ->
     assert len(killed) == 2
     assert json.loads(shared[1])["verdict"] == "failed"
     assert shared == audit(tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+def test_a_cluster_gets_several_bundles_in_a_task() -> None:
+    """The last task is not full, and is sent when its result is needed."""
+    raws = plain_log(20).leaves[OPENED:]
+    with LocalCluster(n_workers=1, processes=False, dashboard_address=None) as cluster:
+        with judging_on(cluster.scheduler_address) as judge_ahead:
+            judges = [judge_ahead(encode_bundle([raw]), 1) for raw in raws]
+            assert [judge() for judge in judges] == [judge_plain_leaves([raw]) for raw in raws]
+        assert cluster.workers[0].state.executed_count == 3
 
 
 def test_the_help_says_whose_cluster_it_must_be() -> None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import multiprocessing
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from ledger.tlog.tiles import encode_bundle
-from ledger.verify.fast_path import judge_plain_leaves
+from ledger.tlog.tiles import TILE_WIDTH, Tile, encode_bundle
+from ledger.verify.fast_path import AHEAD_BYTES_MAX, bundles_ahead, judge_plain_leaves
 from pledger.base import workers
 from tests.support.big_log import OPENED, plain_log
 
@@ -41,6 +42,20 @@ def test_a_killed_process_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) ->
     with workers.judging_ahead() as judge_ahead:
         judges = [judge_ahead(encode_bundle(RAWS), len(RAWS)) for _ in range(3)]
         assert [judge() for judge in judges] == [None] * 3
+
+
+def test_large_tasks_do_not_make_the_verifier_read_further_ahead() -> None:
+    """Otherwise a dossier with huge bundles could fill the auditor's memory."""
+    huge = bytes(AHEAD_BYTES_MAX // 2)
+    read = list[Tile]()
+
+    def peek(tile: Tile) -> bytes:
+        read.append(tile)
+        return huge
+
+    with ThreadPoolExecutor(1) as pool:
+        judged = bundles_ahead(20 * TILE_WIDTH, peek, workers.judging_by(pool, workers.TASK_BUNDLES))
+        assert max(len(read) - tile.index for tile, _ in judged) == 3
 
 
 def _die(*_: object) -> None:
