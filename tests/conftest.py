@@ -86,9 +86,11 @@ def pytest_collection() -> Iterator[None]:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """In CI, fail a test that is skipped because a program is missing which ``apt install`` would bring."""
+    """Fail a skipped test: always with NO_SKIPS, and in CI if ``apt install`` would bring what it lacks."""
     report = yield
-    if os.environ.get("CI") and report.skipped and "apt install" in str(report.longrepr):
+    if not report.skipped:
+        return report
+    if os.environ.get("NO_SKIPS") or (os.environ.get("CI") and "apt install" in str(report.longrepr)):
         report.outcome, report.longrepr = "failed", f"CI must not test less: {report.longrepr}"
     return report
 

@@ -76,18 +76,22 @@ class StoreSource:
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return the bytes of a file from ``offset`` on, as `ledger.log.layout.Source` specifies."""
+        file = f"{self._root}/{path}"
         size = self.sizes().get(path)
-        if size is None:
-            return None
-        if size > bytes_max:
-            raise Malformed("the file exceeds its size limit of {most} bytes", bytes_max)
         try:
-            data: bytes = self._system.cat_file(f"{self._root}/{path}", start=offset, end=None)
+            if not size and self._system.isfile(file):  # an export may have written it since the listing
+                size = self._system.size(file)
+            if size is None:
+                return None
+            # S3 refuses a range without any bytes.
+            data: bytes = self._system.cat_file(file, start=0, end=bytes_max + 1) if size else b""
         except FileNotFoundError:  # a partial tile is deleted once the full tile is there
             return None
         except Exception as error:  # each kind of store raises its own classes
             raise self._read_error(error) from None
-        return data
+        if len(data) > bytes_max:
+            raise Malformed("the file exceeds its size limit of {most} bytes", bytes_max)
+        return data[offset:]
 
     def names(self) -> list[str] | None:
         """Return the names of all files, in order."""
@@ -102,6 +106,7 @@ class StoreSource:
                 listed = {}
             except Exception as error:
                 raise self._read_error(error) from None
+            self._system.invalidate_cache()  # or fsspec would deny that any newer file exists
             start = len(self._root) + 1
             self._sizes = {name[start:]: int(details["size"]) for name, details in listed.items()}
         return self._sizes

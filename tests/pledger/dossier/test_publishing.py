@@ -16,7 +16,7 @@ from uuid import uuid4
 import fsspec
 import pytest
 
-from ledger.errors import LedgerError, VerificationError
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.roster import LogEnd
 from ledger.log.layout import Source
 from ledger.log.state import head_of
@@ -26,12 +26,13 @@ from ledger.tlog.note import parse_note
 from ledger.verify.ledger import quiet, verify
 from ledger.verify.report import Report
 from pledger.dossier.addresses import open_source
-from pledger.dossier.publishing import Publication, publish
+from pledger.dossier.publishing import Publication, open_copy, publish
 from pledger.dossier.sources import branches_in
 from tests.support.big_log import fill
 from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import evidence_of, tree
 from tests.support.memory_ledger import Files, MemorySource, World
+from tests.support.operator_commands import ask, say
 from tests.support.rewrites import stolen_and_replaced
 from tests.support.web_pages import SilentFileServer
 
@@ -46,7 +47,7 @@ def grown(entries: int) -> World:
     return made
 
 
-@pytest.fixture(params=["folder", "memory", "s3"])
+@pytest.fixture(params=["folder", "memory", pytest.param("s3", marks=[pytest.mark.slow, pytest.mark.s3])])
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     """Yield each kind of place for a tree: a folder, fsspec's memory, and an object store."""
     if request.param == "folder":
@@ -55,22 +56,23 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
         yield f"memory://{uuid4().hex}/tree"
         fsspec.filesystem("memory").store.clear()
     else:
-        yield from _bucket()
+        yield f"{request.getfixturevalue('bucket')}/tree"
 
 
-def _bucket() -> Iterator[str]:
-    pytest.importorskip("s3fs", reason="no s3fs: publishing to an object store is not tried")
-    moto = pytest.importorskip("moto.server", reason="no moto: publishing to an object store is not tried")
+@pytest.fixture
+def bucket(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """Yield the address of an empty bucket on moto's S3 server."""
+    pytest.importorskip("s3fs", reason="no s3fs; make test-s3 installs it")
+    moto = pytest.importorskip("moto.server", reason="no moto; make test-s3 installs it")
     server = moto.ThreadedMotoServer(ip_address="127.0.0.1", port=0)
     server.start()
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("AWS_ENDPOINT_URL", "http://{}:{}".format(*server.get_host_and_port()))
-        patch.setenv("AWS_ACCESS_KEY_ID", "auditor")
-        patch.setenv("AWS_SECRET_ACCESS_KEY", "auditor")
-        fsspec.get_filesystem_class("s3").clear_instance_cache()  # which knows the last test's server
-        bucket = uuid4().hex
-        fsspec.filesystem("s3").mkdir(bucket)
-        yield f"s3://{bucket}/tree"
+    monkeypatch.setenv("AWS_ENDPOINT_URL", "http://{}:{}".format(*server.get_host_and_port()))
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "auditor")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "auditor")
+    fsspec.get_filesystem_class("s3").clear_instance_cache()  # which knows the last test's server
+    address = f"s3://{uuid4().hex}"
+    fsspec.filesystem("s3").mkdir(address)
+    yield address
     server.stop()
 
 
@@ -92,6 +94,48 @@ def test_only_what_is_new_is_copied_and_all_of_it_verifies(place: str) -> None:
     assert (report.verdict, report.entries, report.warnings) == ("verified", 812, ())
     assert 0 < second < first
     assert put(grown(810), place) == 0
+
+
+def test_an_export_during_an_audit_does_not_fail_the_audit(place: str) -> None:
+    """The new checkpoint covers files that were not there when the auditor listed the files."""
+    put(grown(10), place)
+    with open_source(place) as source:
+        source.names()
+        fsspec.url_to_fs(place)[0].clear_instance_cache()  # two programs share no cache
+        put(grown(20), place)
+        report = verify(source, grown(20).ledger_id)
+    assert (report.verdict, report.entries) == ("verified", 22)
+
+
+def test_every_place_reads_files_alike(place: str) -> None:
+    """S3 refuses a range that begins at the end of a file."""
+    source, write = open_copy(place)
+    write("log/empty", b"")
+    write("log/file", b"12")
+    assert source.names() == ["log/empty", "log/file"]
+    assert source.read("log/empty", bytes_max=2) == b""
+    assert source.read("log/missing", bytes_max=2) is None
+    assert [source.read("log/file", offset, bytes_max=2) for offset in range(4)] == [b"12", b"2", b"", b""]
+    write("log/file", b"123")
+    with pytest.raises(Malformed):
+        source.read("log/file", bytes_max=2)
+
+
+@pytest.mark.slow
+@pytest.mark.s3
+@pytest.mark.parametrize("prefix", ["", "/tree/"])
+def test_the_manuals_commands_work_with_an_object_store(prefix: str, bucket: str, tmp_path: Path) -> None:
+    put(grown(10), str(tmp_path))
+    say("export", "-o", bucket + prefix, "--from", tmp_path)
+    report = ask("verify", bucket + prefix, "--ledger", grown(10).ledger_id.hex())
+    assert (report["verdict"], report["warnings"]) == ("verified", [])
+
+
+@pytest.mark.slow
+@pytest.mark.s3
+def test_a_missing_bucket_is_created_like_a_folder(bucket: str) -> None:
+    put(grown(10), f"{bucket}x/tree")
+    assert judged(grown(10), f"{bucket}x/tree").verdict == "verified"
 
 
 @pytest.mark.slow
