@@ -16,9 +16,10 @@ from contextlib import closing
 from pathlib import Path
 from types import ModuleType
 
-from tools.bench import report, scale
+from tools.bench import report, scale, summary
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
+from tools.bench.scrubs import without_scrubs
 
 OWN_TABLES = ("region", "old_school")
 """The parts with what users wait for. Each has a table of its own."""
@@ -32,6 +33,7 @@ PARTS = (
     "appending",
     "flooding",
     "starting",
+    "distributing",
 )
 """Modules with ``prepare(scratch, size)``, which writes files, and ``works(scratch, size)``, which yields the
 lines to measure. Parts with a long preparation come first."""
@@ -53,17 +55,20 @@ def main() -> None:
     with scratch_folder(options.scratch) as scratch:
         _prepare(parts, Path(scratch), size)
         for part in parts:
-            with closing(_module(part).works(Path(scratch) / part, size)) as works:
+            folder = Path(scratch) / part
+            with without_scrubs(folder), closing(_module(part).works(folder, size)) as works:
                 results[part] = report.measure_aloud(works, size)
     is_kept = size == "full" and options.only in (None, *OWN_TABLES)
     if options.only:
         report.publish(options.only, results[options.only], is_kept=is_kept)
+        if is_kept:
+            summary.publish(summary.DOCUMENT.read_text(), is_kept=True)
         return
-    for part in OWN_TABLES:
-        report.publish(part, results.pop(part), is_kept=is_kept)
+    tables = [report.publish(part, results.pop(part), is_kept=is_kept) for part in OWN_TABLES]
     others = [result for of_part in results.values() for result in of_part]
-    report.publish("bench", others, is_kept=is_kept)
+    tables.append(report.publish("bench", others, is_kept=is_kept))
     scale.publish(others, is_kept=is_kept)
+    summary.publish("\n".join(tables), is_kept=is_kept)
 
 
 def _prepare(parts: Sequence[str], scratch: Path, size: Size) -> None:

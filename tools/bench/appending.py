@@ -9,9 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
-import os
-import select
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -25,9 +22,9 @@ from aiohttp import web
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.record import Record
 from pledger.protocol.entries import ENTRIES_PATH
+from pledger.protocol.messages import Request
 from pledger.protocol.submission import Submission
 from tests.support.agencies import (
-    REPOSITORY,
     Agency,
     Nodes,
     found_agencies,
@@ -37,8 +34,10 @@ from tests.support.agencies import (
     records_of,
 )
 from tests.support.memory_ledger import DAY, key
+from tests.support.ports import free_ports
 from tools.bench import filled
 from tools.bench.measuring import Measurement, Size
+from tools.bench.processes import listening
 
 CLIENTS = 64
 PUPILS_OF_CLERK = 64
@@ -56,21 +55,18 @@ def prepare(scratch: Path, size: Size) -> None:
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the speed of appends."""
     count = CLIENTS * (64 if size == "full" else 8)
-    echo = _Echo.start()
-    try:
-        with serving(scratch) as school:
-            yield Measurement(
-                name=f"append over HTTP, {CLIENTS} clients",
-                unit="entries/s",
-                limit=400,
-                ours=lambda: school.append(count),
-                reference=lambda: post_all(echo.url, school.sent or school.bodies(count)),
-                reference_name="an echo",
-                rounds=3,
-                warm_up=True,
-            )
-    finally:
-        echo.end()
+    [port] = free_ports(1)
+    with listening(port, sys.executable, "-m", __name__, str(port)), serving(scratch) as school:
+        yield Measurement(
+            name=f"append over HTTP, {CLIENTS} clients",
+            unit="entries/s",
+            limit=400,
+            ours=lambda: school.append(count),
+            reference=lambda: post_all(f"http://127.0.0.1:{port}/", school.sent or school.bodies(count)),
+            reference_name="an echo",
+            rounds=3,
+            warm_up=True,
+        )
 
 
 @contextlib.contextmanager
@@ -79,8 +75,7 @@ def serving(scratch: Path) -> Iterator[BusySchool]:
     nodes = Nodes()
     agency = filled.reopened(scratch, ("district",))["district"]
     try:
-        nodes.start(agency)
-        school = BusySchool(agency)
+        school = BusySchool(agency, nodes.start(agency).process.pid)
         school.prepare()
         yield school
     finally:
@@ -92,6 +87,7 @@ class BusySchool:
     """A school with 64 clerks, who have separate pupils."""
 
     agency: Agency
+    node_pid: int
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
     sent: list[bytes] = field(default_factory=list)
     """The newest submissions. The echo gets the same bytes."""
@@ -123,6 +119,12 @@ class BusySchool:
         """Return ``count`` different sealed submissions, each with a mark."""
         self.sent = [self.agency.seal(self.mark(next(self.numbers))) for _ in range(count)]
         return self.sent
+
+    def lists(self, count: int) -> list[bytes]:
+        """Return ``count`` different sealed submissions, each with a class list."""
+        numbers = itertools.islice(self.numbers, count)
+        entries = (self.agency.entry(_class_list(number), by="clerk 0", number=number) for number in numbers)
+        return list(map(self.agency.seal, entries))
 
     def mark(self, number: int) -> Submission:
         """Return a pupil's mark, signed by the pupil's clerk."""
@@ -168,17 +170,22 @@ def _parts(values: Sequence[str], size: int) -> Iterator[Sequence[str]]:
 
 
 def post_all(url: str, bodies: Sequence[bytes]) -> float:
-    """Post all bodies, and return the bodies a second. Each client waits for its answers."""
-    return asyncio.run(_post_all(url, bodies))
+    """Post all bodies from `CLIENTS` clients, and return the bodies a second."""
+    return send_all(url, [Request(method="POST", path="", body=body) for body in bodies], CLIENTS)
 
 
-async def _post_all(url: str, bodies: Sequence[bytes]) -> float:
-    waiting = iter(bodies)
-    sessions = [_session(f"127.0.1.{1 + number}") for number in range(CLIENTS)]
+def send_all(url: str, requests: Sequence[Request], clients: int) -> float:
+    """Post all requests, and return the requests a second. Each client waits for its answers."""
+    return asyncio.run(_send_all(url, requests, clients))
+
+
+async def _send_all(url: str, requests: Sequence[Request], clients: int) -> float:
+    waiting = iter(requests)
+    sessions = [_session(f"127.0.1.{1 + number}") for number in range(clients)]
     start = time.perf_counter()
     try:
         await asyncio.gather(*(_post_each(session, url, waiting) for session in sessions))
-        return len(bodies) / (time.perf_counter() - start)
+        return len(requests) / (time.perf_counter() - start)
     finally:
         for session in sessions:
             await session.close()
@@ -190,41 +197,14 @@ def _session(address: str) -> aiohttp.ClientSession:
     return aiohttp.ClientSession(connector=connector, headers={"Date": formatdate(usegmt=True)})
 
 
-async def _post_each(session: aiohttp.ClientSession, url: str, waiting: Iterator[bytes]) -> None:
-    for body in waiting:
-        async with session.post(url, data=body) as answer:
+async def _post_each(session: aiohttp.ClientSession, url: str, waiting: Iterator[Request]) -> None:
+    for request in waiting:
+        async with session.post(url + request.path, data=request.body, headers=request.headers) as answer:
             text = await answer.read()
             assert answer.status == 200, text
 
 
-@dataclass
-class _Echo:
-    """The echo's process."""
-
-    process: subprocess.Popen[bytes]
-    url: str
-
-    @classmethod
-    def start(cls) -> _Echo:
-        process = subprocess.Popen(
-            [sys.executable, "-m", "tools.bench.appending"],
-            cwd=REPOSITORY,
-            env=os.environ | {"PYTHONUNBUFFERED": "1"},
-            stdout=subprocess.PIPE,
-        )
-        assert process.stdout is not None
-        ready, _, _ = select.select([process.stdout], [], [], 30)
-        assert ready, "the echo does not start"
-        return cls(process, process.stdout.readline().decode().strip())
-
-    def end(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        assert self.process.stdout is not None
-        self.process.stdout.close()
-
-
-async def _serve_echo() -> None:
+def _serve_echo(port: int) -> None:
     """Answer every POST with its own body, for ever."""
 
     async def echo(request: web.Request) -> web.Response:
@@ -232,14 +212,8 @@ async def _serve_echo() -> None:
 
     application = web.Application()
     application.router.add_post("/", echo)
-    runner = web.AppRunner(application, access_log=None)
-    await runner.setup()
-    site = web.TCPSite(runner, "127.0.0.1", 0)
-    await site.start()
-    host, port = runner.addresses[0][:2]
-    sys.stdout.write(f"http://{host}:{port}/\n")
-    await asyncio.Event().wait()
+    web.run_app(application, host="127.0.0.1", port=port, access_log=None)
 
 
 if __name__ == "__main__":
-    asyncio.run(_serve_echo())
+    _serve_echo(int(sys.argv[1]))

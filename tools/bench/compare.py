@@ -23,6 +23,7 @@ from pathlib import Path
 from tests.support.agencies import REPOSITORY
 from tools.bench import report, starting
 from tools.bench.measuring import Measurement, Size, scratch_folder
+from tools.bench.scrubs import without_scrubs
 
 WORKER = Path(__file__).with_name("compare_worker.py")
 
@@ -102,7 +103,6 @@ def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
             _worker(earlier, libraries, line, scratch / f"{line.part}-earlier", size) as ask_earlier,
             _worker(REPOSITORY, None, line, scratch / f"{line.part}-today", size) as ask_today,
         ):
-            ask_earlier(), ask_today()  # the first answer says that a side is ready
             yield Measurement(
                 name=line.name, unit=line.unit, ours=ask_today, reference=ask_earlier, reference_name=revision
             )
@@ -128,7 +128,7 @@ def _check_out(revision: str, tree: Path, libraries: Path) -> None:
 def _worker(
     tree: Path, libraries: Path | None, line: Line, scratch: Path, size: Size
 ) -> Iterator[Callable[[], float]]:
-    """Start `compare_worker` with the code in ``tree``; yield a function that asks for its next answer."""
+    """Start `compare_worker` with the code in ``tree``; yield a function that measures a round."""
     scratch.mkdir()
     task = json.dumps([line.part, line.beginnings, line.sizes, str(scratch), size])
     with subprocess.Popen(
@@ -147,7 +147,10 @@ def _worker(
             assert answer, f"{line.part} has failed in {tree}"
             return float(answer)
 
-        yield ask
+        ask()  # the files are written
+        with without_scrubs(scratch):
+            ask()  # the nodes run
+            yield ask
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 """Measures a single line for `tools.bench.compare`, with the benchmarks of any revision.
 
-The worker answers each line on standard input with a number: first with 0 when it is ready, then with the
-figure of a round. It imports only the named part, because all other modules differ between revisions.
+The worker answers each line on standard input with a number: with 0 when its files are written, with 0 when
+its nodes run, and then with the figure of a round. It imports only the named part, because all other modules
+differ between revisions.
 """
 
 from __future__ import annotations
@@ -19,12 +20,20 @@ def main(part: str, beginnings: list[str], sizes: dict[str, object], scratch: st
     module = importlib.import_module(f"{top}.bench.{part}")
     for name in sizes.keys() & vars(module).keys():
         getattr(module, name)["full"] = sizes[name]
+    input()
     module.prepare(Path(scratch), size)
+    _answer(0)
+    input()
     with closing(module.works(Path(scratch), size)) as works:
         work = next(work for work in works if work.name.startswith(tuple(beginnings)))
-        for number, _ in enumerate(sys.stdin):
-            sys.stdout.write(f"{work.ours() if number else 0}\n")
-            sys.stdout.flush()
+        _answer(0)
+        for _ in sys.stdin:
+            _answer(work.ours())
+
+
+def _answer(number: float) -> None:
+    sys.stdout.write(f"{number}\n")
+    sys.stdout.flush()
 
 
 if __name__ == "__main__":

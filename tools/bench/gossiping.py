@@ -24,6 +24,7 @@ from pledger.protocol.procedures import fetch_head_list
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
 from tests.support.rest import at_rest
 from tools.bench.measuring import Measurement, Size, processor_s
+from tools.bench.scrubs import put_off_scrubs
 
 INTERVALS = {"publish_interval_s": 1.0, "pull_interval_s": 1.0}
 APPENDS: dict[Size, int] = {"quick": 3, "full": 20}
@@ -72,6 +73,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
 def _certification_s(folder: Path, appends: int) -> float:
     """Return the median seconds from an append until all three nodes show it as certified."""
     nodes, agencies = Nodes(), found_agencies(folder, ("centre", "district", "sport"), **INTERVALS)
+    put_off_scrubs(folder)
     owner, times = agencies["district"], []
     try:
         running = [nodes.start(agency, wait=False) for agency in agencies.values()]
@@ -111,6 +113,7 @@ def _watch_network(folder: Path, count: int, seconds: float) -> dict[str, float]
     names = tuple(f"agency-{number:02}" for number in range(count))
     hosts = {name: f"127.0.1.{number}" for number, name in enumerate(names, 1)}
     first, *rest = found_agencies(folder, names, hosts=hosts, **INTERVALS).values()
+    put_off_scrubs(folder)
     nodes, processes = Nodes(), [_start_many(rest[number::PROCESSES]) for number in range(PROCESSES)]
     try:
         pid = nodes.start(first, wait=False).process.pid

@@ -12,9 +12,10 @@ import resource
 import statistics
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
+from itertools import count
 from pathlib import Path
 from typing import Literal, TypeAlias
 
@@ -70,14 +71,27 @@ class Result:
         return min(values), max(values)
 
 
+class SharedRounds:
+    """Rounds that give several figures at once. They run for the first line, and later lines reuse them."""
+
+    def __init__(self, run: Callable[[], Mapping[str, float]]) -> None:
+        """``run`` measures a round, and returns its figures by name."""
+        self._round = cache(lambda number: run())
+
+    def figure(self, name: str) -> Callable[[], float]:
+        """Return a function that returns this figure of the next round."""
+        numbers = count()
+        return lambda: self._round(next(numbers))[name]
+
+
 def measure(work: Measurement, size: Size) -> Result:
-    """Run the rounds of a line. The size ``quick`` has a single round."""
+    """Run the rounds of a line. The size ``quick`` has at most two, which show that a round can be repeated."""
     if work.warm_up and size == "full":
         for function in filter(None, (work.reference, work.ours)):
             function()
     ours, reference = list[float](), list[float]()
     start, others_s = time.monotonic(), _busy_s() - _own_s()
-    for _ in range(work.rounds if size == "full" else 1):
+    for _ in range(work.rounds if size == "full" else min(work.rounds, 2)):
         if work.reference:
             reference.append(work.reference())
         ours.append(work.ours())

@@ -39,6 +39,7 @@ from tools.bench.measuring import (
     wait_until_idle,
 )
 from tools.bench.school_years import CLASS_SIZE, SUBJECTS, TERMS, YEAR, local_id
+from tools.bench.scrubs import without_scrubs
 
 PUPILS: dict[Size, int] = {"quick": 60, "full": 1_500}
 GROWTH_MAX = 1.5
@@ -276,7 +277,7 @@ def main() -> None:
     compile_packages()
     with scratch_folder(None) as scratch:
         schools = _copy_of_schools((options.keep or Path(scratch)).resolve(), options.pupils)
-        with closing(_works(schools, options.pupils, lines)) as measurements:
+        with without_scrubs(schools), closing(_works(schools, options.pupils, lines)) as measurements:
             report.publish("old_school", report.measure_aloud(measurements, "full"), is_kept=False)
 
 

@@ -5,10 +5,8 @@ Times are processor time: of the node's process for requests over HTTP, and of t
 
 from __future__ import annotations
 
-import os
 import random
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -20,11 +18,10 @@ from pathlib import Path
 
 from ledger.crypto import SigningKey
 from node.service.node import Node
-from node.store.notes import SCRUB_FILE, ScrubNote, write_note
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import ask_digest
-from tests.support.agencies import PASSPHRASE, REPOSITORY, Agency, Nodes, mark, post, wait_for
+from tests.support.agencies import Agency, Nodes, mark, post, wait_for
 from tests.support.memory_ledger import portfolio_of, seed
 from tests.support.nginx import nginx
 from tests.support.operator_commands import founded
@@ -33,7 +30,8 @@ from tests.support.region import Region, printed_seed, unit_of
 from tests.support.school import Parent
 from tools.bench import filled, libsodium, report
 from tools.bench.crowd import CrowdResult, OpenedSlip, run_crowd, visit_in_turn
-from tools.bench.measuring import ROUNDS, Measurement, Size, children_s, spent_s, wait_until_idle
+from tools.bench.measuring import ROUNDS, Measurement, Size, spent_s, wait_until_idle
+from tools.bench.processes import command_s
 
 GROWTH_MAX = 1.5
 """Goal for the ratio of the large region to the small."""
@@ -103,8 +101,6 @@ def _write_region(folder: Path, sizes: Sizes, schools: int) -> None:
         _open_slips(agency, node, range(sizes.parents))
         region.now_ms -= HOUR_MS
         region.next_hour()
-    # The daily check of the databases takes a twentieth of the thread, which would count against requests.
-    write_note(agency.config().data / SCRUB_FILE, ScrubNote(begun_s=_now_ms() // 1000))
 
 
 class MeasuredRegion:
@@ -154,7 +150,7 @@ class MeasuredRegion:
 
     def staff_of_a_school(self) -> float:
         self._pid()
-        return _command_s("staff", "list", "--school", unit_of(1), "--dir", self._agency.directory)
+        return command_s("staff", "list", "--school", unit_of(1), "--dir", self._agency.directory)
 
     def longest_hourly_step(self) -> float:
         with self._after_a_busy_hour(due_in_s=0) as node:
@@ -204,7 +200,7 @@ class MeasuredRegion:
             f"{folder}.keys",
         )
         meanwhile = [
-            partial(_command_s, *backup, niceness=10),  # as the timer does
+            partial(command_s, *backup, niceness=10),  # as the timer does
             partial(wait_for, has_entered, "the hourly entry", 600),
         ]
         with self._behind_nginx() as url:
@@ -215,7 +211,7 @@ class MeasuredRegion:
     def move_to(self, server: PostgresServer) -> None:
         self._stop()
         stores = ("--log-store", server.new_database(), "--key-store", server.new_database())
-        _command_s("node", "store", "copy", *stores, "--dir", self._agency.directory)
+        command_s("node", "store", "copy", *stores, "--dir", self._agency.directory)
 
     def _pid(self) -> int:
         """Return the id of the node's process, which is started if it does not run."""
@@ -309,10 +305,10 @@ def _command_lines(scratch: Path, sizes: Sizes) -> Iterator[Measurement]:
     homes = (scratch / f"home-{number}" for number in count())
 
     def join(agency: Agency) -> float:
-        return _command_s("join", agency.invitation, "--school", unit_of(1), "--home", next(homes))
+        return command_s("join", agency.invitation, "--school", unit_of(1), "--home", next(homes))
 
     def list_staff(agency: Agency) -> float:
-        return _command_s("staff", "list", "--dir", agency.directory)
+        return command_s("staff", "list", "--dir", agency.directory)
 
     with ExitStack() as stack:
         nodes = Nodes()
@@ -372,17 +368,3 @@ def _step_times(steps: Iterator[None]) -> Iterator[float]:
     for _ in chain(steps, [None]):
         yield time.process_time() - start_s
         start_s = time.process_time()
-
-
-def _command_s(*words: str | Path, niceness: int = 0) -> float:
-    """Run a command, and return its processor time."""
-    before_s = children_s()
-    done = subprocess.run(
-        ["nice", f"-n{niceness}", sys.executable, "-m", "cli.main", *words],
-        env=os.environ | {"PLEDGER_PASSPHRASE": PASSPHRASE},
-        cwd=REPOSITORY,
-        capture_output=True,
-        check=False,
-    )
-    assert done.returncode == 0, done.stderr
-    return children_s() - before_s

@@ -22,10 +22,13 @@ from pledger.protocol.procedures import fetch_checkpoint
 from tests.support.agencies import Agency, Nodes, found_agencies
 from tools.bench import filled
 from tools.bench.measuring import Measurement, Size
+from tools.bench.scrubs import without_scrubs
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 DEADLINE_S = 240.0
 PAIR = ("district", "sport")
+UNUSED = "unused"
+"""A copy of the second agency's folder. A node that has run does not start again without its databases."""
 
 
 def prepare(scratch: Path, size: Size) -> None:
@@ -39,6 +42,7 @@ def write_log(scratch: Path, entries: int) -> None:
     node = filled.found(agencies[PAIR[0]])
     filled.grow(agencies[PAIR[0]], [node], entries)
     node.close()
+    shutil.copytree(agencies[PAIR[1]].directory, scratch / UNUSED)
 
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
@@ -72,17 +76,18 @@ def serving(scratch: Path) -> Iterator[tuple[Agency, Callable[[int], float]]]:
 
 def _copy(nodes: Nodes, owner: Agency, copier: Agency, entries: int) -> float:
     """Start an empty node; return the entries a second from then until the node has all entries."""
-    shutil.rmtree(copier.directory / "data", ignore_errors=True)
-    running = nodes.start(copier)
-    start = time.perf_counter()
-    try:
-        with HttpClient(copier.url) as client:
+    shutil.rmtree(copier.directory)
+    shutil.copytree(copier.directory.with_name(UNUSED), copier.directory)
+    with without_scrubs(copier.directory), HttpClient(copier.url) as client:
+        running = nodes.start(copier)
+        start = time.perf_counter()
+        try:
             while copied_size(client, owner) < entries:
                 assert time.perf_counter() - start < DEADLINE_S, "the copy does not come"
                 time.sleep(0.02)
-        return entries / (time.perf_counter() - start)
-    finally:
-        running.stop()
+            return entries / (time.perf_counter() - start)
+        finally:
+            running.stop()
 
 
 def copied_size(client: HttpClient, owner: Agency) -> int:

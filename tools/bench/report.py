@@ -30,8 +30,8 @@ def measure_aloud(works: Iterable[Measurement], size: Size) -> list[Result]:
     return results
 
 
-def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print the table of the results. With ``is_kept``, write it into docs/PERFORMANCE.md too."""
+def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
+    """Print and return the table of the results. With ``is_kept``, write it into docs/PERFORMANCE.md too."""
     rows = [HEAD, *map(_row, results)]
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
     head, *body = zip(*columns, strict=True)
@@ -45,6 +45,7 @@ def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> None:
     sys.stdout.write(f"{text}\n")
     if is_kept:
         write_into("PERFORMANCE.md", marker, text)
+    return text
 
 
 def write_into(document: str, marker: str, text: str) -> None:

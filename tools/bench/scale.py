@@ -1,11 +1,13 @@
-"""Computes from measured figures what a whole country would need, for docs/SCALE.md."""
+"""Computes from measured figures the limits of a region and an audit, and what a country needs."""
 
 from __future__ import annotations
 
 import statistics
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
+from ledger.verify.fast_path import AHEAD_MAX
+from pledger.base.workers import TASK_BUNDLES
 from tools.bench import report
 from tools.bench.measuring import Result
 
@@ -18,17 +20,44 @@ LEAF_BYTES, HASH_BYTES = 236, 33
 """Size of the leaf of a private entry, and of its hashes in the tiles of all levels."""
 NODES, NODE_CORES, YEARS = 3, 2, 5
 """Nodes in a region, cores of a node, and years for which records are stored."""
+REGION_RECORDS = 55_000_000
+"""Records that a region collects in these years."""
 CORE_RUB, DISK_GB_RUB, OBJECT_GB_RUB = 800, 12, 2
 """Assumed monthly rent in roubles: a core with 4 GB of memory, a GB of fast disk, a GB of object storage."""
 
 
 def publish(results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print the table for a country. With ``is_kept``, write it into docs/SCALE.md too."""
+    """Print both tables. With ``is_kept``, write them into docs/SCALE.md too."""
 
     def measured(beginning: str) -> float:
         [result] = [result for result in results if result.work.name.startswith(beginning)]
         return statistics.median(result.ours)
 
+    for marker, head, rows in (
+        ("limits", "computed from measurements", _limits(measured)),
+        ("scale", "in one year", _country(measured)),
+    ):
+        lines = [f"| {name} | {value} |" for name, value in rows.items()]
+        text = "\n".join([f"| {head} | |", "|---|---:|", *lines])
+        sys.stdout.write(f"\n{text}\n")
+        if is_kept:
+            report.write_into("SCALE.md", marker, text)
+
+
+def _limits(measured: Callable[[str], float]) -> dict[str, str]:
+    backup_s = REGION_RECORDS / measured("`node backup`")
+    dask = "`verify --dask`, processor time of the"
+    worker_us = measured(f"{dask} worker")
+    serial_us = max(measured(f"{dask} auditor"), measured(f"{dask} scheduler"))  # they run side by side
+    cores = min(worker_us / serial_us, AHEAD_MAX // TASK_BUNDLES)
+    return {
+        f"hours for a backup of {REGION_RECORDS:,} records, at least": f"{backup_s / 3600:.1f}",
+        "serial share of `verify --dask`": f"{serial_us / (serial_us + worker_us):.0%}",
+        "cores of Dask workers that an audit can keep busy, at most": f"{cores:.0f}",
+    }
+
+
+def _country(measured: Callable[[str], float]) -> dict[str, str]:
     singles, listed = RECORDS * (1 - IN_LISTS), RECORDS * IN_LISTS
     entries = singles + listed / LIST_RECORDS
     node_gb = (singles * measured("disk, one record") + listed * measured("disk, 100 records")) / 1e9
@@ -36,7 +65,7 @@ def publish(results: Sequence[Result], *, is_kept: bool) -> None:
     recording_s = singles / measured("append over HTTP") + listed / measured("import, 25 marks a pupil, 100 ")
     cores_rub = REGIONS * NODES * NODE_CORES * CORE_RUB
     rent_rub = 12 * (cores_rub + YEARS * (NODES * node_gb * DISK_GB_RUB + public_gb * OBJECT_GB_RUB))
-    rows = {
+    return {
         "entries (signatures)": f"{entries:,.0f}",
         "records a second in a region, on average": f"{RECORDS / REGIONS / YEAR_S:.2f}",
         "hours in which a region's node is busy with recording": f"{recording_s / REGIONS / 3600:.1f}",
@@ -45,8 +74,3 @@ def publish(results: Sequence[Result], *, is_kept: bool) -> None:
         "hours to verify these logs on one machine": f"{entries / measured('verify a dossier') / 3600:.1f}",
         "rent for all machines": f"{rent_rub / 1e6:.1f} million roubles",
     }
-    lines = [f"| {name} | {value} |" for name, value in rows.items()]
-    text = "\n".join(["| in one year | |", "|---|---:|", *lines])
-    sys.stdout.write(f"\n{text}\n")
-    if is_kept:
-        report.write_into("SCALE.md", "scale", text)

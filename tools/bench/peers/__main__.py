@@ -1,7 +1,8 @@
-"""Compares pledger with hypercore, ssb-db2, git and SQLite: ``python -m tools.bench.peers [--quick]``.
+"""Compares pledger with other programs: ``python -m tools.bench.peers [--quick]``.
 
-npm installs the first two into a temporary folder. A program that cannot run here is named and left out. A
-run at full size writes its table into docs/PERFORMANCE.md.
+The first table has durable servers (`servers`). The second has hypercore, ssb-db2, git and SQLite. npm
+installs the first two of these into a temporary folder; if that fails, they are named and left out. A run at
+full size writes its tables into docs/PERFORMANCE.md.
 """
 
 from __future__ import annotations
@@ -9,15 +10,16 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from tools.bench import appending, big_tree, replicating, report, verifying
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
-from tools.bench.peers import git, rows
+from tools.bench.peers import git, rows, servers
 from tools.bench.peers.node_peer import LeftOut, NodePeer
+from tools.bench.scrubs import without_scrubs
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
@@ -42,8 +44,14 @@ def main(words: list[str]) -> None:
     parser.add_argument("--quick", action="store_true", help="small sizes: shows that it runs")
     parser.add_argument("--scratch", type=Path, default=None, help="a folder on a real disk")
     options = parser.parse_args(words)
-    results: list[Result] = []
+    servers.check_programs()
     size: Size = "quick" if options.quick else "full"
+    with (
+        scratch_folder(options.scratch) as scratch,
+        closing(servers.works(Path(scratch), size, APPENDED[size], LISTS[size])) as works,
+    ):
+        report.publish("servers", report.measure_aloud(works, size), is_kept=size == "full")
+    results: list[Result] = []
     with scratch_folder(options.scratch) as scratch, ExitStack() as stack:
         for work in _works(Path(scratch), size, stack):
             try:
@@ -61,6 +69,7 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
         (scratch / name).mkdir()
     replicating.write_log(scratch / "replicating", count)
     appending.prepare(scratch / "appending", size)
+    stack.enter_context(without_scrubs(scratch))
     _, replicate = stack.enter_context(replicating.serving(scratch / "replicating"))
     for peer in here:
         yield _beside(
@@ -76,13 +85,13 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
     for checker in checkers:
         yield _beside(f"verify {count:,} entries", lambda: verifying.verify_dossier(path, count), checker)
     school = stack.enter_context(appending.serving(scratch / "appending"))
-    for appender in [*(peer.append(few) for peer in here), rows.append(scratch / "rows.db", few)]:
-        yield _beside("append", partial(school.append, few), appender)
+    for peer in here:
+        yield _beside("append", partial(school.append, few), peer.append(few))
     lists, length = LISTS[size], appending.LIST_RECORDS
-    in_table = rows.append_lists(scratch / "rows.db", lists, length)
-    for appender in [*(peer.append_lists(lists, length) for peer in here), in_table]:
+    for peer in here:
         name = f"store class lists of {length} records durably"
-        yield replace(_beside(name, partial(school.append_lists, lists), appender), unit="records/s")
+        line = _beside(name, partial(school.append_lists, lists), peer.append_lists(lists, length))
+        yield replace(line, unit="records/s")
 
 
 def _beside(name: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Measurement:
