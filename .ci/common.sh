@@ -23,3 +23,11 @@ install_packages() {
         DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${packages[@]}"
     fi
 }
+
+# Takes PACKAGE PROGRAM...: if the first program is missing, copies the programs out of the package.
+unpack() {
+    if ! command -v "$2" >/dev/null; then
+        (cd "$(mktemp -d)" && apt-get update -q && apt-get download -q "$1" && dpkg-deb -x "$1"_*.deb . &&
+            cd usr/bin && install "${@:2}" /usr/local/bin/)
+    fi
+}
