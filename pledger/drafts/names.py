@@ -12,9 +12,10 @@ import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
+from functools import cached_property
 from itertools import combinations
 
+from ledger.caches import erasable_cache
 from pledger.drafts.cells import look_of
 
 _HYPHEN = re.compile(r"\s*[-\u2010-\u2015\u2212]\s*")
@@ -28,7 +29,7 @@ _OWN_WORDS = 2
 patronymics."""
 
 
-@lru_cache(maxsize=8192)  # a list of marks repeats each name many times
+@erasable_cache(maxsize=8192)  # a list of marks repeats each name many times
 def is_called(name: str, written: str) -> bool:
     """Return whether a name ``written`` beside a local id is consistent with that pupil's name. ``Сказкина
     А.`` is enough."""
@@ -36,7 +37,7 @@ def is_called(name: str, written: str) -> bool:
     return all(any(_words_match(word, longer_word) for longer_word in longer) for word in shorter)
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def is_named(name: str, written: str) -> bool:
     """Return whether a text without a local id names this pupil clearly, and no pupil with another name.
 
@@ -69,7 +70,7 @@ def is_named(name: str, written: str) -> bool:
     return not rest or bool(before and _is_patronymic(rest) and not _PATRONYMIC.fullmatch(before))
 
 
-@lru_cache(maxsize=32_768)  # all pupils of a large school, and the names of a list
+@erasable_cache(maxsize=32_768)  # all pupils of a large school, and the names of a list
 def words_of(name: str) -> tuple[str, ...]:
     """Return the words of a name in the form in which names are compared."""
     return tuple(_WORD.findall(plain_name(name)))
@@ -84,7 +85,7 @@ def own_words(name: str) -> list[str]:
     return [word for word in words if not _PATRONYMIC.fullmatch(word)] or words
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def plain_name(name: str) -> str:
     """Return a name in the form in which names are compared, without invisible characters."""
     text = unicodedata.normalize("NFKC", name)
@@ -137,7 +138,7 @@ def without_accents(text: str) -> str:
     return "".join(letter for letter in letters if not unicodedata.combining(letter))
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def sort_key(name: str) -> tuple[str, str]:
     """Return the key by which all names of people, classes and subjects are sorted.
 
@@ -177,7 +178,7 @@ def _look_same(text: str, other: str) -> bool:
     return _look_of(text) == _look_of(other)
 
 
-_look_of = lru_cache(maxsize=8192)(look_of)
+_look_of = erasable_cache(maxsize=8192)(look_of)
 """`look_of` with a cache: the thousands of names of a school have a few hundred different words."""
 
 
@@ -249,7 +250,7 @@ def _class_before(year: str, class_name: str, earlier: str) -> str:
     return _LEVEL.sub(lambda level: str(int(level[0]) - years), class_name, count=1)
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def loose(class_name: str) -> str:
     """Return the name of a class in the form that is used for comparison: 8б, 8-Б, 8 «Б» and 08Б are
     equal, but 1-1 and 11 are not."""

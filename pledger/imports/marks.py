@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
 from typing import Any, NamedTuple
 
+from ledger.caches import erasable_cache
 from ledger.schema.record_types import Kind
 from pledger.imports.words import plain
 
@@ -43,7 +43,7 @@ class Mark(NamedTuple):
     scale: str = ""
 
 
-@lru_cache(maxsize=65536)
+@erasable_cache(maxsize=65536)
 def mark_of(text: str) -> Mark | None:
     """Return the mark in a cell: 14.5 for ``14,50``, 4 for ``4 (хор)``; None if the cell is not a mark."""
     plain_text = plain(text)
@@ -60,7 +60,7 @@ def mark_of(text: str) -> Mark | None:
     return None
 
 
-@lru_cache(maxsize=65536)
+@erasable_cache(maxsize=65536)
 def is_no_mark(text: str) -> bool:
     """Return whether a cell is empty, or has a placeholder such as "absent" or "-" instead of a mark."""
     return _NO_MARK.fullmatch(plain(text)) is not None

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from functools import lru_cache
+
+from ledger.caches import erasable_cache
 
 _HUMP = re.compile(
     r"(?<=[a-zа-я])(?=[A-ZА-Я])|(?<=[a-z])(?=\d[A-Z])|(?<=\d)(?=[A-Z][a-z])|(?<=[a-z]{4})(?=\d)"
@@ -16,7 +17,7 @@ _ACCENTS = str.maketrans(
 )
 
 
-@lru_cache(maxsize=65536)
+@erasable_cache(maxsize=65536)
 def plain(text: str) -> str:
     """Return a text in the form in which texts are compared: small letters without accents, е for ё, single
     spaces.
@@ -57,7 +58,7 @@ def _letter_of(part: str) -> str:
     return "t" if part.startswith(("тр", "t")) else "h"
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def terms_in(text: str) -> frozenset[str]:
     """Return all terms that a text names, in the form of records (``q1``, ``t3``, ``h2``, ``year``)."""
     text, terms = plain(text), set[str]()
@@ -76,7 +77,7 @@ def terms_in(text: str) -> frozenset[str]:
     return frozenset(terms)
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def term_of(text: str) -> str:
     """Return the school term that the whole text names, or "". ``Summer Hill School`` is not a term."""
     is_whole = any(
@@ -88,7 +89,7 @@ def term_of(text: str) -> str:
 _YEARS = re.compile(r"(?<!\d)(20\d\d)\s*[-–—/]\s*((?:20)?\d\d)(?![\d.])")
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def years_in(text: str) -> frozenset[str]:
     """Return the school years in a text: ``2026/2027``. Years that do not follow each other are ignored."""
     return frozenset(
@@ -110,7 +111,7 @@ _DAYS = (
 )
 
 
-@lru_cache(maxsize=8192)
+@erasable_cache(maxsize=8192)
 def days_in(text: str) -> tuple[str, ...]:
     """Return the dates in a text, as ``2026-09-01``. Ambiguous dates such as ``03/04/2026`` are ignored."""
     text, days = plain(text), dict[str, None]()
@@ -134,7 +135,7 @@ def has_words(text: str) -> bool:
     return any(map(str.isalpha, text))
 
 
-@lru_cache(maxsize=65536)
+@erasable_cache(maxsize=65536)
 def is_name(text: str) -> bool:
     """Return whether a text has the shape of a full name: two words with capitals, and perhaps particles."""
     parts = re.split(r"[ ,.]+", text.rstrip("."))

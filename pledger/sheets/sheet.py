@@ -7,9 +7,10 @@ import re
 from bisect import bisect_left, bisect_right
 from dataclasses import dataclass, field
 from decimal import ROUND_HALF_UP, Decimal
-from functools import cache, lru_cache, reduce
+from functools import cache, reduce
 from typing import Literal, TypeAlias
 
+from ledger.caches import erasable_cache
 from pledger.drafts.cells import CELL_CHARS_MAX, clean
 
 Oddity: TypeAlias = Literal["", "struck", "formula", "no_result", "error", "time", "long_number", "quote"]
@@ -78,7 +79,7 @@ class Sheet:
                 self.merged.setdefault(row, {}).update(dict.fromkeys(covered, text or ""))
 
 
-@lru_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
+@erasable_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
 def in_line(text: str) -> str:
     """Return a cell's text cleaned, on a single line, and truncated if it is too long for any field."""
     return clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])

@@ -171,7 +171,7 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
         back=path_of(pupil),
         notes=[text] if made.number else [],
     )
-    return GoTo(f"print/{office.keep(printing)}")
+    return GoTo(f"print/{office.keep(printing, is_irreplaceable=True)}")
 
 
 def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:

@@ -144,7 +144,7 @@ def _make_and_print(
         slips=[slip.number for slip in made],
         notes=notes,
     )
-    return GoTo(f"print/{office.keep(printing)}")
+    return GoTo(f"print/{office.keep(printing, is_irreplaceable=True)}")
 
 
 @routes.get("print/{printing}", kept_as("printing", PrintJob))
@@ -226,4 +226,4 @@ def confirm(office: Office, request: PageRequest, found: UnconfirmedRequest) -> 
         return GoTo("classes", Message(say("Confirmed.")))
     sheet = wish_sheet(session, pupil, [found.wish], made)
     printing = PrintJob(title=say("For the family"), sheets=[sheet], back="classes")
-    return GoTo(f"print/{office.keep(printing)}")
+    return GoTo(f"print/{office.keep(printing, is_irreplaceable=True)}")

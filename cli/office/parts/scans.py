@@ -20,7 +20,13 @@ PICTURE_TYPES = {"jpg": "image/jpeg", "png": "image/png"}
 def remember_scan(office: Office, request: PageRequest) -> None:
     """Keep the file that was chosen in a record's form in memory, until the record is signed."""
     if (file := request.files.get(FIELD + scans.FIELD)) is not None:
-        office.keep(file, file.sha256.hex())
+        office.keep(file, file.sha256.hex(), is_irreplaceable=True)
+
+
+def forget_scans(office: Office, records: Sequence[Record]) -> None:
+    """Drop the chosen files of records that are being signed."""
+    for record in records:
+        office.forget(scans.scan_of(record))
 
 
 def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes], list[str]]:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
-from cli.office.web.answers import Answer
+from cli.office.web.answers import Answer, GoTo
 from cli.wording.news import news_text
 from ledger.log.layout import Progress
 from pledger.news import News
@@ -93,10 +93,18 @@ class Worker:
         self.cancel_silent()
         self._count += 1
         work = self.all[self._count] = Work(number=self._count, title=title)
-        for old in [finished for finished in self.all.values() if not finished.is_running][:-KEPT]:
-            del self.all[old.number]
+        for old in [finished for finished in list(self.all.values()) if not finished.is_running][:-KEPT]:
+            self.all.pop(old.number, None)
         work.result = self._pool.submit(contextvars.copy_context().run, do, work)
         return work
+
+    def forget_pages(self) -> None:
+        """Drop the finished jobs, except those that only lead to another page."""
+        for work in list(self.all.values()):
+            if work.is_running or work.result.cancelled():
+                continue
+            if work.result.exception() or not isinstance(work.result.result(), GoTo):
+                self.all.pop(work.number, None)
 
     def begin_silent(self, do: Callable[[Work], None]) -> None:
         """Run a background job that has no page. `cancel_silent` cancels the job's requests to nodes.

@@ -127,6 +127,7 @@ class Server:
             except web.HTTPMethodNotAllowed:  # the browser has reopened the address of a form
                 answer = self._response(GoTo("classes"), "")
         answer.headers.update(SAFETY)
+        answer.force_close()  # an idle connection would hold its last page, even after an erasure
         return answer
 
     def _language(self, request: web.Request) -> Language:

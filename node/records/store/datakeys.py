@@ -29,6 +29,7 @@ from itertools import groupby
 from typing import NamedTuple, TypeAlias
 
 from ledger import codec, crypto
+from ledger.caches import clear_caches
 from ledger.crypto import KEY_BYTES, NONCE_BYTES
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.record import PSEUDONYM_BYTES
@@ -211,9 +212,12 @@ class KeyStore:
     def blank(self, numbers: Iterable[int]) -> None:
         """Erase the data keys with these numbers, but leave old copies in the files.
 
-        The next `Database.checkpoint` removes the old copies.
+        The next `Database.checkpoint` removes the old copies. Every erasure at a node comes here, so this
+        also empties the caches. The upkeep calls it without numbers, and so removes erased text that
+        somebody has sent again.
         """
         erased = set(numbers)
+        clear_caches()
         self._open_rows.clear()
         with self.database.transaction():
             for row, group in groupby(sorted(erased), key=lambda number: number >> SLOT_BITS):

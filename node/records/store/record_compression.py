@@ -6,8 +6,8 @@ Most of a record are names of fields: a mark has 120 bytes of names and 60 bytes
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache
 
+from ledger.caches import erasable_cache
 from ledger.records.record import SALT_BYTES
 
 _MARK = b"\xc1"
@@ -52,7 +52,7 @@ def shorten_each(records: Sequence[tuple[bytes, bytes]]) -> list[bytes]:
     ]
 
 
-@lru_cache(maxsize=1024)
+@erasable_cache(maxsize=1024)
 def _shorten_head(head: bytes) -> bytes:
     """Compress a record's shown part, given without its salt, by replacing common byte strings.
 

@@ -12,9 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, lru_cache
+from functools import cache
 from typing import Any, Literal, TypeAlias
 
+from ledger.caches import erasable_cache
 from ledger.codec import Natural
 from ledger.schema.line import line_key, line_problem
 from ledger.schema.record_types import OWN_SCALE, Kind
@@ -133,7 +134,7 @@ def note_decisions(store: SealedStore, decisions: Decisions) -> None:
     DECISIONS.merge(store, {key: decision for key, decision in decisions.items() if not line_problem(key[1])})
 
 
-@lru_cache(maxsize=4096)
+@erasable_cache(maxsize=4096)
 def _subject_key(text: str) -> str:
     """Return a key that is equal for all names of a subject, such as Maths and Mathematics."""
     key = line_key(text.replace("&", "and"))
