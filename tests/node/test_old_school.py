@@ -17,6 +17,7 @@ from node.records.erasure.retention import Retention
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
 from tests.support.agencies import found_agencies, mark
+from tests.support.eras import Era
 from tests.support.memory_ledger import portfolio_of, record
 from tests.support.staff_requests import LocalAgency
 
@@ -35,7 +36,7 @@ class Work(NamedTuple):
 class AgedSchool(LocalAgency):
     """A class with this term's marks, of which one is corrected for each pupil, and with earlier terms."""
 
-    def __init__(self, folder: Path, earlier_terms: int) -> None:
+    def __init__(self, folder: Path, earlier_terms: int, era: Era) -> None:
         self.agency = found_agencies(folder)["district"]
         self.node = self.agency.node()
         self._numbers = itertools.count()
@@ -44,6 +45,7 @@ class AgedSchool(LocalAgency):
         self.sign([record("notice", pseudonym=pupil) for pupil in PUPILS])
         self.sign(self.enrolments("2026-09-01"))
         terms = [self.sign(self.marks(f"term{number}-")) for number in range(earlier_terms)]
+        era.begin(self)
         first = self.sign(self.marks())[:: len(SUBJECTS)]
         pairs = zip(PUPILS, first, strict=True)
         self.sign([mark(pupil, value="4", supersedes=old.hash) for pupil, old in pairs])
@@ -123,8 +125,8 @@ def september(school: AgedSchool) -> None:
 
 
 @pytest.fixture(scope="module")
-def schools(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[AgedSchool]]:
-    made = [AgedSchool(tmp_path_factory.mktemp("school"), terms) for terms in (0, EARLIER_TERMS)]
+def schools(tmp_path_factory: pytest.TempPathFactory, era: Era) -> Iterator[list[AgedSchool]]:
+    made = [AgedSchool(tmp_path_factory.mktemp("school"), terms, era) for terms in (0, EARLIER_TERMS)]
     yield made
     for school in made:
         school.node.close()

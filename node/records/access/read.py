@@ -291,14 +291,11 @@ class RecordAccess:
 
         If the pupil's summary lists these records, no others are decrypted.
         """
-        tag, record_schema = self.data_keys.pseudonym_tag(pseudonym), self.contents.record_schema
-        prefixes = self.admission().listed_prefixes(pseudonym, record_schema)
-        if prefixes is None:
+        record_schema = self.contents.record_schema
+        stored = self.admission().listed_records(pseudonym, record_schema)
+        if stored is None:
             _decrypted = yield from self.decrypt_ahead(pseudonym)
             return self.portfolio(pseudonym)
-        stored = (
-            record for record in self.bodies.records_among(tag, prefixes) if record.pseudonym == pseudonym
-        )
         records = [*stored, *self.journal.pending_of(pseudonym)]
         return add_all(
             Portfolio(record_schema=record_schema, stolen=self.contents.stolen_among(records)), records

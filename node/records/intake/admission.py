@@ -118,7 +118,7 @@ class Admission:
         self._moved = moved
         self._pupils: Pupils | None = None
         self._held: Set[bytes] = frozenset()
-        """Entries of the commit whose bodies were stored before."""
+        """Entries of the commit whose bodies were stored before, or that a branch of an earlier era has."""
         self._admitted: list[Submission] = []
         """The entries of the commit that have passed, and are not in the log yet."""
         self._new_alias_owners: dict[str, Record] = {}
@@ -134,9 +134,10 @@ class Admission:
 
         Nothing is read about portfolios in which the author must not write.
         """
-        self._held = self._bodies.held_entries(
-            [submission.entry.header.entry_id for submission in submissions]
-        )
+        entry_ids = {submission.entry.header.entry_id for submission in submissions}
+        self._held = self._bodies.held_entries(entry_ids)
+        if self._moved is not None:
+            self._held |= self._moved.in_earlier_eras(entry_ids)
         records = list[Record]()
         for submission in submissions:
             author = author_of(submission.entry.header.author)
@@ -189,10 +190,8 @@ class Admission:
         return self._stored(private, entry_id, record_schema, place, changed)
 
     def is_on_other_branch(self, entry_id: bytes) -> bool:
-        """Return whether an entry that the log lacks was accepted before on another branch of a fork."""
-        return entry_id in self._held or (
-            self._moved is not None and self._moved.was_in_earlier_era(entry_id)
-        )
+        """Return whether a new entry that `prefetch` got was accepted before on another branch of a fork."""
+        return entry_id in self._held
 
     def stored_again(
         self, submission: Submission, leaf: Leaf, record_schema: RecordSchema, place: Place
@@ -412,9 +411,9 @@ class Admission:
         """Return whether a pupil's summary is available without decrypting the pupil's records."""
         return self._pupils_under(record_schema).has_summary(pseudonym)
 
-    def listed_prefixes(self, pseudonym: bytes, record_schema: RecordSchema) -> frozenset[bytes] | None:
-        """Return the hash prefixes of a pupil's stored family keys and enrolments; None if not known."""
-        return self._pupils_under(record_schema).listed_prefixes(pseudonym)
+    def listed_records(self, pseudonym: bytes, record_schema: RecordSchema) -> list[Record] | None:
+        """Return a pupil's stored family keys and enrolments; None if that needs the whole portfolio."""
+        return self._pupils_under(record_schema).listed_records(pseudonym)
 
     def summaries_without(self, records: Iterable[Record], record_schema: RecordSchema) -> dict[bytes, bytes]:
         """Return the summaries that stay valid without ``records``, by each pupil's keyed hash."""

@@ -124,8 +124,7 @@ class Pupils:
             by_pupil.setdefault(record.pseudonym, []).append(record)
         self._read_pupils(by_pupil)
         rows = {
-            self[pseudonym].tag: self[pseudonym].row_without(some, is_repaired=self._moved is not None)
-            for pseudonym, some in by_pupil.items()
+            self[pseudonym].tag: self[pseudonym].row_without(some) for pseudonym, some in by_pupil.items()
         }
         return {tag: row for tag, row in rows.items() if row is not None}
 
@@ -142,15 +141,27 @@ class Pupils:
         """Decrypt a pupil's stored records, and build the pupil's portfolio from them."""
         return self._fold(self._stored_records(pseudonym))
 
-    def listed_prefixes(self, pseudonym: bytes) -> frozenset[bytes] | None:
-        """Return the hash prefixes of a pupil's family keys and enrolments; None if no summary lists them.
+    def listed_records(self, pseudonym: bytes) -> list[Record] | None:
+        """Decrypt only a pupil's family keys and enrolments, in order; None if no summary lists them.
 
-        In a repaired log the result is None too, because any record may be why another was rejected.
+        The result is None too if a repair has moved or rejected any: then other records decide what counts.
         """
-        if self._moved is not None:
-            return None
         self._read_pupils([pseudonym])
-        return self[pseudonym].listed
+        pupil = self[pseudonym]
+        if pupil.listed is None:
+            return None
+        stored = self._bodies.records_among(pupil.tag, pupil.listed)
+        records = [record for record in stored if record.pseudonym == pseudonym]
+        if self._moved is None:
+            return records
+        return self._moved.in_order_if_unmoved(self._with_entries(records))
+
+    def is_any_moved(self, tag: bytes, prefixes: frozenset[bytes]) -> bool:
+        """Return whether a repair has moved or rejected any record of a pupil with these hash prefixes."""
+        if self._moved is None or not prefixes:
+            return False
+        records = self._bodies.records_among(tag, prefixes)
+        return self._moved.in_order_if_unmoved(self._with_entries(records)) is None
 
     def portfolio_and_prefixes(
         self, pseudonym: bytes
@@ -188,10 +199,13 @@ class Pupils:
         """Build a portfolio from all stored records of a pupil."""
         stolen = self._stolen_among(records)
         if self._moved is not None:
-            entry_ids = self._bodies.entries_of({record.hash for record in records})
-            written = [StoredRecord(record=record, entry_id=entry_ids[record.hash]) for record in records]
+            written = self._with_entries(records)
             return replace(self._moved.portfolio(self.record_schema, written), stolen=stolen)
         return add_all(Portfolio(record_schema=self.record_schema, stolen=stolen), records)
+
+    def _with_entries(self, records: Sequence[Record]) -> list[StoredRecord]:
+        entry_ids = self._bodies.entries_of({record.hash for record in records})
+        return [StoredRecord(record=record, entry_id=entry_ids[record.hash]) for record in records]
 
     def _identity_tag(self, record: Record) -> bytes:
         """Compute the keyed hash of the fact that a record states: pupil, kind and identifying fields."""
@@ -245,10 +259,13 @@ class StoredPupil:
         self._summary = b""
         self.listed: frozenset[bytes] | None = None
         """Hash prefixes of the records of `LISTED_KINDS`; None if they are not known."""
-        head = SUMMARY_FORM + pupils.mark + pseudonym
-        if row.startswith(head):
-            self._displaced, rest = _parse_prefixes(row.removeprefix(head), DISPLACED_MAX)
-            self.listed, self._summary = _parse_prefixes(rest, LISTED_MAX)
+        head, _, lists = row.partition(pseudonym)
+        if lists and head.startswith(SUMMARY_FORM):
+            displaced, rest = _parse_prefixes(lists, DISPLACED_MAX)
+            self.listed, summary = _parse_prefixes(rest, LISTED_MAX)
+            if head == SUMMARY_FORM + pupils.mark:  # a repair changes what counts, but not what is stored
+                self._displaced = displaced
+                self._summary = summary
         self._portfolio: Portfolio | None = None
         self._noted: list[Record] = []
         """Accepted routine records that are not in the portfolio yet."""
@@ -329,12 +346,12 @@ class StoredPupil:
             self._summary = format_summary(self.whole.summary)
         return self._summary
 
-    def row_without(self, records: Sequence[Record], *, is_repaired: bool) -> bytes | None:
+    def row_without(self, records: Sequence[Record]) -> bytes | None:
         """Return the pupil's stored summary if it neither mentions nor depends on ``records``; else None.
 
-        In a repaired log a record may be the reason why another record of the same fact was rejected.
+        In a repaired log a record may be the reason why a moved record of the same fact was displaced.
         """
-        if self._displaced is None or (is_repaired and self._displaced):
+        if self._displaced is None or self._pupils.is_any_moved(self.tag, self._displaced):
             return None
         if parse_summary(self._summary).has_wishes or not all(map(is_plain, records)):
             return None

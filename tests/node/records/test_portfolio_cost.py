@@ -16,6 +16,7 @@ from node.records.access import organisations
 from node.turns import finish
 from pledger.protocol.messages import Request, Response
 from tests.support.agencies import CLUB, mark
+from tests.support.eras import Era
 from tests.support.family_client import ask_family
 from tests.support.links import show
 from tests.support.procedures import drive
@@ -45,7 +46,7 @@ def schools() -> Iterator[list[School]]:
 
 @pytest.mark.slow
 def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
-    tmp_path: Path, schools: list[School]
+    tmp_path: Path, schools: list[School], era: Era
 ) -> None:
     """Marks, requests to erase, shares, objections and new digits all double."""
 
@@ -54,6 +55,7 @@ def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
         schools.append(school)
         marks = [mark("anna", f"subject{number}", number=10 + number) for number in range(6 * size)]
         school.enter(*marks, number=9)
+        era.begin(school)
         parent = opened(school.print_slip("anna"))
         link = show(school, parent)
         for number in range(size):
@@ -103,41 +105,46 @@ def test_a_consent_from_between_two_steps_stays_the_other_parents_secret(
     assert not any(b"north" in row[1] for row in seen["proofs"] if len(row) > 1)
 
 
-def steps_with_marks(folder: Path, count: int, work_of: Callable[[Parent], Work]) -> Counter[str]:
+def steps_with_marks(folder: Path, count: int, work_of: Callable[[Parent], Work], era: Era) -> Counter[str]:
     """Count the steps of a request about a pupil with ``count`` marks in a single entry."""
     school = new_school(folder / str(count))
     try:
         school.enter(*(mark("anna", f"subject{number}", number=10 + number) for number in range(count)))
-        work = work_of(school.print_slip("anna"))
+        slip = school.print_slip("anna")
+        era.begin(school)
+        work = work_of(slip)
         work()
         return steps_by_function(work)
     finally:
         school.node.close()
 
 
-def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path) -> None:
+def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path, era: Era) -> None:
     few, many = (
-        steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"))
+        steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"), era)
         for count in (2, 60)
     )
     decrypting = "node/records/store/records.py:BodyStore._unlock"
     assert 0 < few[decrypting] == many[decrypting]
 
 
-def test_the_page_asks_the_database_as_often_for_many_marks_as_for_few(tmp_path: Path) -> None:
-    few, many = (steps_with_marks(tmp_path, count, lambda parent: opened(parent).see) for count in (2, 60))
+def test_the_page_asks_the_database_as_often_for_many_marks_as_for_few(tmp_path: Path, era: Era) -> None:
+    few, many = (
+        steps_with_marks(tmp_path, count, lambda parent: opened(parent).see, era) for count in (2, 60)
+    )
     querying = "node/store/sqlite.py:SqliteDatabase.rows"
     assert 0 < few[querying] == many[querying]
 
 
 def test_the_state_of_a_slip_is_the_same_without_the_list_in_the_summary(
-    school: School, office: OfficeStaff
+    school: School, office: OfficeStaff, era: Era
 ) -> None:
     """Summaries of 0.1.0 have no list."""
     mother, father = two_parents(school)
     unopened = school.print_slip("anna", "aunt", by_two=True)
     end_slip(school, key_record(school, father))
     office.later(hours=1)
+    era.begin(school)
     papers = [replace(parent, own=None) for parent in (mother, father, unopened)]
     listed = [paper.ask("slip_state") for paper in papers]
     with school.node.stores.database.transaction():
@@ -146,7 +153,10 @@ def test_the_state_of_a_slip_is_the_same_without_the_list_in_the_summary(
     assert [state["state"] for state in listed] == ["opened", "ended", "ready"]
 
 
-def test_the_length_of_a_summary_tells_nothing_about_the_pupil(school: School, office: OfficeStaff) -> None:
+def test_the_length_of_a_summary_tells_nothing_about_the_pupil(
+    school: School, office: OfficeStaff, era: Era
+) -> None:
+    era.begin(school)
     mother, _ = two_parents(school)
     assert all(mother.open() == {"opened": ""} for _ in range(8))
     assert "record" in mother.ask("erase", kinds=["project", "contest_award"], period="")
@@ -155,8 +165,9 @@ def test_the_length_of_a_summary_tells_nothing_about_the_pupil(school: School, o
     assert len(anna) == len(boris) > 0
 
 
-def test_a_new_grant_makes_the_node_decrypt_no_other_grant(school: School, parent: Parent) -> None:
+def test_a_new_grant_makes_the_node_decrypt_no_other_grant(school: School, parent: Parent, era: Era) -> None:
     school.take(*(school.agency.grant(f"clerk {number}", unit=f"unit-{number}") for number in range(30)))
+    era.begin(school)
     parent.see()
     school.take(school.agency.grant("newcomer", about=CLUB))
     with mock.patch.object(organisations, "parse_scope", wraps=organisations.parse_scope) as parsing:

@@ -8,14 +8,22 @@ import json
 import os
 from collections.abc import Callable
 
+import pytest
+
 from ledger.records.credential import place_of
 from ledger.records.record import Record
 from node.turns import finish
 from pledger.protocol.signed_request import Check
 from tests.support.agencies import mark
+from tests.support.eras import Era
 from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, OfficeStaff, Parent, School, slip_of
 from tests.support.work import steps_of
+
+
+@pytest.fixture(autouse=True)
+def _in_each_era(school: School, era: Era) -> None:
+    era.begin(school)
 
 
 def work_of(ask: Callable[[], object]) -> int:

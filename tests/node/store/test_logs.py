@@ -241,6 +241,9 @@ def test_an_entry_is_not_taken_for_another_whose_id_begins_as_its_own(store: Ope
     alike = entry_id(1)[:8] + bytes(24)
     assert store.log.find_entry(LOG, alike) is None and not store.log.has_any(LOG, [alike])
     assert store.log.has_any(LOG, [alike, entry_id(1)])
+    append(store, [replace(make_leaf(3), entry_id=entry_id(4)), make_leaf(4)])  # as if both began alike
+    found = store.log.find_entries(LOG, {alike, entry_id(1), entry_id(4)})
+    assert {name: index for name, (index, _) in found.items()} == {entry_id(1): 1, entry_id(4): 4}
 
 
 def test_an_entry_that_a_fork_repeats_is_found_at_once(

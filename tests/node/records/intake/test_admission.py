@@ -41,6 +41,7 @@ from tests.support.agencies import (
 )
 from tests.support.attacks import covers
 from tests.support.damaged_bytes import truncated
+from tests.support.eras import Era
 from tests.support.memory_ledger import DAY, HOUR, World, key, portfolio_of, record, seed
 from tests.support.procedures import send
 from tests.support.rest import at_rest
@@ -608,7 +609,8 @@ def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
 
 
 @pytest.mark.slow
-def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency) -> None:
+def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency, era: Era) -> None:
+    era.begin(local)
     agency, steps = local.agency, list[int]()
     for pupil, count in (("anna", 60), ("boris", 120), ("vera", 1400)):
         local.take(agency.enrol(pupil))

@@ -9,6 +9,7 @@ import pytest
 from ledger.governance.events import Revoke
 from ledger.records.portfolio import Portfolio
 from ledger.records.record import Record
+from node.turns import finish
 from pledger.protocol.submission import Submission
 from tests.support.agencies import YEAR, mark
 from tests.support.forking_nodes import OWNER, SECOND, fork_with, late_branch, mend, pupils, restart, take
@@ -133,3 +134,19 @@ def test_a_withdrawal_that_does_not_stand_destroys_nothing(net: Net) -> None:
     node = net.peers[OWNER].node
     said = Staff(agency, node, "deputy").ask("confirm", request=hidden.hash)
     assert node.stores.bodies.state(wrong.hash) == "held", said
+
+
+@pytest.mark.slow
+def test_a_summary_does_not_stand_in_for_moved_records(net: Net) -> None:
+    """Both branches enrol the pupil with the same mark, so the moved records are displaced."""
+    agency = net.agencies[OWNER]
+    kept = agency.enrol(ANNA)
+    fork_with(net, [], [kept], [agency.enrol(ANNA, number=500)])
+    mend(net)
+    take(net, [kept, one_entry(net, mark(ANNA, "art", number=1), 1)])
+    access = net.peers[OWNER].node.records.requests.access
+    schema = access.contents.record_schema
+    pseudonym = mark(ANNA).pseudonym
+    assert access.admission().has_summary(pseudonym, schema)
+    assert finish(access.keys_and_enrolments(pseudonym)).live.keys() <= portfolio(net).live.keys()
+    assert access.admission().summaries_without([mark(ANNA)], schema) == {}
