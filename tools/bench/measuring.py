@@ -85,7 +85,7 @@ class SharedRounds:
 
 
 def measure(work: Measurement, size: Size) -> Result:
-    """Run the rounds of a line. The size ``quick`` has at most two, which show that a round can be repeated."""
+    """Run the rounds of a line. The size ``quick`` has at most two, to show that a round can be repeated."""
     if work.warm_up and size == "full":
         for function in filter(None, (work.reference, work.ours)):
             function()

@@ -1,4 +1,4 @@
-"""Computes from measured figures the limits of a region and an audit, and what a country needs."""
+"""Computes the tables of docs/SCALE.md from measured figures: backups, audits, and a whole country."""
 
 from __future__ import annotations
 
