@@ -455,6 +455,7 @@ def _list_grants(
     agency = None
     if directory:
         from node.admin.grants import newest_authority, open_agency
+        from node.admin.renewal import grants_of_school
 
         agency = open_agency(directory, url)
         target = agency.target
@@ -469,7 +470,9 @@ def _list_grants(
     narrow: list[Widening] = []
     try:
         if agency and authority.grants:
-            _, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
+            _, scopes = _unlock_with_scopes(agency, authority, passphrase_file, school)
+            if school:
+                authority = grants_of_school(authority, scopes, school)
             role_of = partial(_role_in, scopes)
             narrow = _too_narrow(agency, _grants_at(None, authority, scopes))
         elif authority.grants:
@@ -530,15 +533,15 @@ def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[str | None, s
 
 
 def _unlock_with_scopes(
-    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None
+    agency: AgencyDirectory, authority: Authority, passphrase_file: Path | None, school: str | None = None
 ) -> tuple[SigningKey, Mapping[bytes, Scope]]:
-    """Return the registrar's key, and the scopes of all grants by hash. Warn if some are unreadable."""
+    """Return the registrar's key, and the result of `read_scopes`. Warn if some scopes are unreadable."""
     from cli.commands.agency.agency_prompts import node_passphrase
     from node.admin.renewal import read_scopes
 
     passphrase = node_passphrase(agency.path, passphrase_file)
     registrar = agency.unlock(passphrase)
-    scopes, failure = read_scopes(agency, registrar, passphrase)
+    scopes, failure = read_scopes(agency, registrar, passphrase, authority, school)
     granted = {placed.grant.scope for grants in authority.grants.values() for placed in grants}
     if failure is not None and not granted <= scopes.keys():
         output.remark(say("the grants of other registrars cannot be read here: {problem}", failure))

@@ -28,6 +28,16 @@ SCHEMA = Schema(
 )
 
 
+def indexed_keys(database: Database, data_keys: KeyStore, mark: bytes) -> set[bytes]:
+    """Return the keys that the index has for a school or issuer, whether their grants count or not."""
+    query = "SELECT name, masked_key FROM school_grant WHERE school = ?"
+    return {data_keys.masked(*row) for row in database.rows(query, (_tag(data_keys, mark),))}
+
+
+def _tag(data_keys: KeyStore, mark: bytes) -> bytes:
+    return data_keys.school_tag(mark, "grants")
+
+
 class GrantIndex:
     """An index of the staff keys granted at each school or issuer.
 
@@ -46,7 +56,8 @@ class GrantIndex:
         """Index the grants whose rights are stored in clear text, inside the caller's transaction."""
         for grant in grants:
             if opening := self._bodies.scope(grant.scope):
-                school, name = self._tag(mark_of(parse_scope(opening).unit)), self._name_of(grant)
+                school = _tag(self._keys, mark_of(parse_scope(opening).unit))
+                name = self._name_of(grant)
                 masked_key = self._keys.masked(name, grant.key)
                 self._database.insert("school_grant", school=school, name=name, masked_key=masked_key)
                 self._newest_at = None
@@ -62,9 +73,7 @@ class GrantIndex:
 
     def keys_at(self, marks: Iterable[bytes], authority: Authority) -> list[bytes]:
         """Return the keys that were ever granted at these schools or issuers, the oldest first."""
-        query = "SELECT name, masked_key FROM school_grant WHERE school = ?"
-        rows = (row for mark in marks for row in self._database.rows(query, (self._tag(mark),)))
-        keys = {self._keys.masked(name, masked_key) for name, masked_key in rows}
+        keys = {key for mark in marks for key in indexed_keys(self._database, self._keys, mark)}
         in_log = (key for key in keys if key in authority.grants)
         return sorted(in_log, key=lambda key: (authority.grants[key][0].place, key))
 
@@ -82,9 +91,6 @@ class GrantIndex:
             named = (scope for scope in scopes if scope.about is not None and mark_of(scope.unit) == mark)
             self._newest[mark] = next(named, None)
         return self._newest[mark]
-
-    def _tag(self, mark: bytes) -> bytes:
-        return self._keys.school_tag(mark, "grants")
 
     def _name_of(self, grant: Grant) -> bytes:
         return self._keys.identity_tag(grant.key, b"grant" + grant.scope)

@@ -863,12 +863,14 @@ class BodyStore:
         return opened.owner if isinstance(opened, Body) else None
 
 
-def read_scope_openings(database: Database, key_store: KeyStore) -> list[bytes]:
-    """Decrypt the granted rights whose data keys exist. Unlike a `BodyStore`, this writes nothing."""
-    rows = database.rows("SELECT data_key, sealed FROM scope")
+def read_scope_openings(database: Database, key_store: KeyStore, commitments: Set[bytes]) -> list[bytes]:
+    """Decrypt these granted rights if their data keys exist. Unlike a `BodyStore`, this writes nothing."""
     locked = [
         (key, _ZERO_NONCE + sealed)
-        for number, sealed in rows
+        for marks, some in batches(sorted(commitments))
+        for number, sealed in database.rows(
+            f"SELECT data_key, sealed FROM scope WHERE commitment IN ({marks})", some
+        )
         if isinstance(key := key_store.key(number), bytes)
     ]
     return [split_body(body).owner for body in unlock_each(database.path, locked)]

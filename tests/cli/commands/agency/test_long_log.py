@@ -9,6 +9,7 @@ from dataclasses import replace
 from datetime import date, timedelta
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -17,9 +18,11 @@ from ledger.governance.quorum import format_card_entries
 from ledger.log.leaf import make_leaf
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.proof import TlogProof, format_proof
+from node.admin import renewal
 from node.api import routes
 from node.replicas.replicas import Replicas
 from node.service.service import Service
+from node.store import log_state
 from pledger.protocol.messages import TEXT, Request, Response
 from tests.support.agencies import Agency, Nodes
 from tests.support.memory_ledger import HOUR, key
@@ -117,6 +120,24 @@ def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> No
     for place in (("--dir", agency.directory), ("--home", tmp_path / "school-7")):
         assert [row["key"] for row in ask("staff", "list", "--school", "school-7", *place)["staff"]] == [own]
         say("staff", "list", "--school", "school-8", *place, code=2)
+
+
+@pytest.mark.slow
+def test_a_schools_list_replays_the_log_once_and_decrypts_no_other_school(
+    tmp_path: Path, nodes: Nodes
+) -> None:
+    """The registrar's outbox has none of these grants."""
+    agency = served(tmp_path, nodes)
+    for number in range(5, 9):
+        accept(agency, agency.grant(f"teacher {number}", unit=f"school-{number}"))
+    with (
+        mock.patch.object(log_state, "apply", wraps=log_state.apply) as applying,
+        mock.patch.object(renewal, "parse_scope", wraps=renewal.parse_scope) as parsing,
+    ):
+        [row] = ask("staff", "list", "--school", "school-7", "--dir", agency.directory)["staff"]
+    assert row["key"] == key("district teacher 7").public_key.hex()
+    assert parsing.call_count == 1
+    assert applying.call_count == len({call.args[2:] for call in applying.call_args_list})
 
 
 @pytest.mark.parametrize("has_route", [True, False], ids=["new node", "node of 0.1.0"])
