@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sysconfig
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from importlib import resources
@@ -19,7 +19,14 @@ from urllib.parse import urlsplit
 from ledger.errors import StoreError
 from ledger.origin import check_name
 from node.admin.backup import backups_in
-from node.directory.config import is_url
+from node.directory.config import (
+    FILE_NAME,
+    check_readers_possible,
+    is_address,
+    is_url,
+    load_config,
+    parse_address,
+)
 from node.directory.stored_passphrase import stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE
 from node.store.notes import BackupNote
@@ -43,6 +50,7 @@ HOME = "var/lib/pledger"
 BACKUPS = "var/backups/pledger"
 KEY_COPIES = "media/apart"
 UNITS = "etc/systemd/system"
+_AGENCY_IN_UNITS = "AGENCY"
 _PROGRAM_IN_UNITS = "/opt/pledger/bin/pledger"
 
 WEB_SERVERS = {
@@ -71,7 +79,7 @@ WEB_SERVERS = {
     "nginx": """\
 # Nobody may write down who opened a family's page: switch no log on.
 proxy_cache_path /var/lib/nginx/{host}-{port} keys_zone={host}-{port}:64k;
-server {{
+{upstream}server {{
     listen {port} ssl;
     server_name {host};
     ssl_certificate /etc/letsencrypt/live/{host}/fullchain.pem;
@@ -100,6 +108,7 @@ server {{
         proxy_cache_use_stale updating error timeout http_429 http_503;
     }}
 
+{to_readers}\
     # While the node is away, the families' page has to see that, so that it tries again.
     location @away {{
         add_header Access-Control-Allow-Origin * always;
@@ -113,6 +122,34 @@ server {{
 Plain ``/v1/status`` and the logs are never cached. An old status would make a restarted node look like a
 second copy, and an old tile would hide a fork.
 """
+_READERS_UPSTREAM = """\
+# An address stays with one reader, which counts its rate limits.
+upstream readers-{host}-{port} {{
+    hash $remote_addr consistent;
+{servers}}}
+"""
+_TO_READERS = """\
+    # The node gets every request that a reader passes on or fails to answer.
+    location = /v1/requests {{
+        proxy_pass http://readers-{host}-{port};
+        proxy_set_header X-Forwarded-For $remote_addr;
+        proxy_connect_timeout 2s;
+        proxy_next_upstream_tries 2;
+        proxy_send_timeout 5s;
+        proxy_read_timeout 20s;
+        proxy_intercept_errors on;
+        recursive_error_pages on;
+        error_page 500 502 503 504 = @node;
+    }}
+
+    location @node {{
+        proxy_pass http://{listen};
+        proxy_set_header X-Forwarded-For $remote_addr;
+        error_page 502 504 = @away;
+    }}
+
+"""
+"""A request waits up to 15 seconds for its turn at a reader, and a page gives up after 30."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +166,8 @@ class ServerPlan:
 
     root: Path
     agency: str
+    readers: Sequence[str] = ()
+    """The host:port of each reader, on this server or on others."""
 
     @property
     def is_real(self) -> bool:
@@ -164,15 +203,35 @@ def newest_service_backup(directory: Path) -> BackupNote | None:
     return BackupNote(file=str(newest[0]), keys=str(keys)) if newest else None
 
 
-def web_configuration(web_server: str, url: str, listen: str) -> str:
+def web_configuration(web_server: str, url: str, listen: str, readers: Sequence[str] = ()) -> str:
     """Return the configuration by which a web server passes requests for ``url`` to the node at
-    ``listen``."""
+    ``listen``, and to its readers."""
     if not (is_url(url) and url.startswith("https://")):
         raise Usage("{url} is not an address such as https://school.example", url)
     parts = urlsplit(url)
+    if readers and web_server != "nginx":
+        raise Usage("readers need nginx: add --web-server nginx")
+    values = {"url": url.rstrip("/"), "host": parts.hostname, "port": parts.port or 443, "listen": listen}
+    servers = "".join(f"    server {reader} fail_timeout=30s;\n" for reader in readers)
     return WEB_SERVERS[web_server].format(
-        url=url.rstrip("/"), host=parts.hostname, port=parts.port or 443, listen=listen
+        upstream=_READERS_UPSTREAM.format(servers=servers, **values) if readers else "",
+        to_readers=_TO_READERS.format(**values) if readers else "",
+        **values,
     )
+
+
+def reader_units(server: ServerPlan) -> list[tuple[str, str]]:
+    """Return the host of each reader, and the name of its systemd unit."""
+    addresses = map(parse_address, server.readers)
+    return [(host, f"pledger-reader-{server.agency}@{port}") for host, port in addresses]
+
+
+def _check_readers(server: ServerPlan) -> None:
+    for reader in server.readers:
+        if not is_address(reader):
+            raise Usage("{address} is not a reader's address such as 10.0.0.3:8701", reader)
+    if server.readers and is_file(server.directory / FILE_NAME):
+        check_readers_possible(load_config(server.directory))
 
 
 def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[InstallStep]:
@@ -184,6 +243,7 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
     program = Path(sysconfig.get_path("scripts")) / "pledger"
     if server.is_real and not system.is_root():
         raise Usage("only root can install a node: type the command with sudo")
+    _check_readers(server)
     if server.is_real:  # another root folder is for another system
         system.check_program_usable(*_user_ids(server) or ())
     for path in (program, system.interpreter()):
@@ -229,11 +289,19 @@ def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Install
     ]
 
 
-def units(program: Path) -> dict[str, str]:
-    """Return the text of each systemd unit by its name. Each service ends with the same sandbox."""
+def units(program: Path, readers_of: str = "") -> dict[str, str]:
+    """Return the text of each systemd unit by its name. Each service ends with the same sandbox.
+
+    ``readers_of`` names an agency that also needs the unit for readers.
+    """
+
+    def named(text: str) -> str:
+        return text.replace(_AGENCY_IN_UNITS, readers_of)
+
     texts = {
-        path.name: path.read_text("utf-8")
+        named(path.name): named(path.read_text("utf-8"))
         for path in resources.files("node.admin").joinpath("systemd").iterdir()
+        if readers_of or _AGENCY_IN_UNITS not in path.name
     }
     sandbox = texts.pop("sandbox.conf")
     return {
@@ -244,7 +312,7 @@ def units(program: Path) -> dict[str, str]:
 
 
 def _unit_steps(server: ServerPlan, program: Path) -> Iterator[InstallStep]:
-    for name, text in units(program).items():
+    for name, text in units(program, server.agency if server.readers else "").items():
         yield from file_steps(server.root / UNITS / name, text)
 
 

@@ -23,7 +23,7 @@ def bind(host: str, port: int) -> socket.socket:
         reason = os.strerror(error.errno) if isinstance(error, OSError) and error.errno else str(error)
         raise StoreError(
             "cannot listen on {host}:{port}: {reason}; stop the program that uses this port (this node may "
-            "be running already), or change `listen` in node.toml",
+            "be running already), or change `listen` in node.toml (for a reader: --reader)",
             host=host,
             port=port,
             reason=reason,
@@ -32,5 +32,9 @@ def bind(host: str, port: int) -> socket.socket:
 
 def url_of(listening: socket.socket) -> str:
     """Return the URL under which clients reach a listening socket."""
-    host, port = listening.getsockname()[:2]
+    return http_url(*listening.getsockname()[:2])
+
+
+def http_url(host: str, port: int) -> str:
+    """Return the URL of a port on a host, which may be an IPv6 address."""
     return f"http://[{host}]:{port}" if ":" in host else f"http://{host}:{port}"

@@ -12,7 +12,7 @@ from node.store.sqlite import SqliteDatabase
 from pledger.base.files import disk_errors, is_file
 
 if TYPE_CHECKING:
-    from node.store.postgres import PostgresDatabase
+    from node.store.postgres import PostgresDatabase, ReaderDatabase
 
 ServerDatabase: TypeAlias = "PostgresDatabase"
 """The type of a database on a server, for modules that must not load its optional driver."""
@@ -36,6 +36,14 @@ def open_read_only(place: Path | str, schemas: Sequence[Schema]) -> Database:
     if isinstance(place, Path):
         return SqliteDatabase.open_read_only(place, schemas)
     return load_postgres(place).open_read_only(place, schemas)
+
+
+def open_for_reader(address: str, schemas: Sequence[Schema]) -> ReaderDatabase:
+    """Open the log's database for a reader; raise `StoreError` unless it has exactly these tables."""
+    load_postgres(address)
+    from node.store.postgres import ReaderDatabase
+
+    return ReaderDatabase(address, schemas)
 
 
 def is_begun(place: Path | str) -> bool:

@@ -36,7 +36,7 @@ from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import MARK_BYTES
 from node.records.store import erasures
 from node.records.store.wrapping_keys import MASTER, WrappingKeys
-from node.store.database import Damaged, Database, Schema, batches
+from node.store.database import Damaged, Database, NeedsNode, Schema, batches
 from node.turns import Steps, finish
 
 Random: TypeAlias = Callable[[int], bytes]
@@ -447,6 +447,29 @@ class KeyStore:
             "encrypted with another master key, or is damaged; restore the matching key file or database",
             self.database.path,
         )
+
+
+class ReaderKeys(KeyStore):
+    """The data keys for a reader, which does not learn when the node destroys a key."""
+
+    def key(self, number: int) -> bytes:
+        """Return a data key; raise `NeedsNode` if there is none.
+
+        The keys are newer than the snapshot of the records, and a skipped record might be a family's no.
+        """
+        key = super().key(number)
+        if isinstance(key, KeyAbsence):
+            raise NeedsNode
+        return key
+
+    def forget(self) -> None:
+        """Drop all data keys from memory."""
+        self._open_rows.clear()
+
+    def reload(self) -> None:
+        """Read the wrapping keys again, so that new keys are known and destroyed keys are forgotten."""
+        self._read_wrapping_numbers()
+        self._wrapping.load()
 
 
 def wrapping_number(database: Database) -> int:

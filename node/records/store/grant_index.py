@@ -60,7 +60,11 @@ class GrantIndex:
                 name = self._name_of(grant)
                 masked_key = self._keys.masked(name, grant.key)
                 self._database.insert("school_grant", school=school, name=name, masked_key=masked_key)
-                self._newest_at = None
+                self.forget()
+
+    def forget(self) -> None:
+        """Forget the schools' names, because lost rights may have been stored again."""
+        self._newest_at = None
 
     def complete(self, authority: Authority) -> None:
         """Index and commit any grants that are missing: those stored by an older version, or added by a

@@ -262,11 +262,14 @@ class Watch:
 class BodyStore:
     """Stores entries' private records and granted rights, encrypted and indexed, in the log's database."""
 
-    def __init__(self, database: Database, key_store: KeyStore, journal: ErasureJournal) -> None:
+    def __init__(
+        self, database: Database, key_store: KeyStore, journal: ErasureJournal, *, is_read_only: bool = False
+    ) -> None:
         """Open the store. ``database`` must have been opened with `SCHEMA`.
 
         Destroy everything that ``journal`` lists; old bytes may stay in the files until `finish_erasures`.
-        Raise `StoreError` if ``key_store`` belongs to another database.
+        Raise `StoreError` if ``key_store`` belongs to another database. With ``is_read_only`` nothing is
+        destroyed.
         """
         self._database = database
         self._keys = key_store
@@ -279,7 +282,8 @@ class BodyStore:
         self._scopes: dict[bytes, bytes] = {}
         self._scopes_at = 0
         self.summaries = Summaries(database, key_store)
-        self._apply_erasures()
+        if not is_read_only:
+            self._apply_erasures()
 
     def put(self, entries: Sequence[StoredEntry]) -> tuple[bytes, ...]:
         """Store the missing parts of these entries; return the hashes of the records that got a body.
