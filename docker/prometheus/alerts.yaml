@@ -30,6 +30,11 @@ groups:
         expr: pledger_log_entries_elsewhere offset 1h - pledger_log_entries > 0
         annotations:
           summary: "{{ $value }} entries of {{ $labels.log }} are elsewhere and not here"
+      - alert: ReaderPassesOn
+        expr: pledger_reader_ready == 0
+        for: 10m
+        annotations:
+          summary: "the reader {{ $labels.instance }} leaves all requests to the node"
       - alert: QueueLong
         expr: pledger_queue_entries >= 512
         for: 5m

@@ -212,7 +212,7 @@ def web_configuration(web_server: str, url: str, listen: str, readers: Sequence[
     if readers and web_server != "nginx":
         raise Usage("readers need nginx: add --web-server nginx")
     values = {"url": url.rstrip("/"), "host": parts.hostname, "port": parts.port or 443, "listen": listen}
-    servers = "".join(f"    server {reader} fail_timeout=30s;\n" for reader in readers)
+    servers = "".join(f"    server {reader};\n" for reader in readers)
     return WEB_SERVERS[web_server].format(
         upstream=_READERS_UPSTREAM.format(servers=servers, **values) if readers else "",
         to_readers=_TO_READERS.format(**values) if readers else "",

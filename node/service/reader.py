@@ -54,7 +54,7 @@ from pledger.protocol.messages import Response
 READING = ("slip_state", "see", "shown")
 """The actions that a reader answers."""
 FAILURES_MAX = 8
-"""Requests that must fail in a row before a reader reports a problem. A single pupil's data may be damaged."""
+"""Requests that must fail in a row before a reader reports a problem. One pupil's data may be damaged."""
 
 
 class Reader:

@@ -44,8 +44,11 @@ def count_branches(database: Database, origin: Origin) -> int:
 
 
 def give(database: Database, permit: Permit) -> None:
-    """Replace the permit, inside a transaction."""
-    database.write("UPDATE lease SET permit = ?", (codec.dump(permit),))
+    """Replace the permit, inside a transaction.
+
+    `Database.write` would count this as a change, and an idle node would rebuild its caches every second.
+    """
+    database.rows("UPDATE lease SET permit = ? RETURNING 1", (codec.dump(permit),))
 
 
 def withdraw(database: Database) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import socket
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -36,16 +36,17 @@ http {{
 """The rest of an operator's configuration, with Debian's limits, and both logs switched on."""
 
 
-def written(folder: Path, node_port: int, port: int) -> str:
+def written(folder: Path, node_port: int, port: int, readers: Sequence[int] = ()) -> str:
     """Return the lines that ``pledger node install`` prints, with certificate and cache in ``folder``."""
-    server = web_configuration("nginx", f"https://school.example:{port}", f"127.0.0.1:{node_port}")
+    addresses = [f"127.0.0.1:{reader}" for reader in readers]
+    server = web_configuration("nginx", f"https://school.example:{port}", f"127.0.0.1:{node_port}", addresses)
     for place in ("/etc/letsencrypt/live/school.example", "/var/lib/nginx"):
         server = server.replace(place, str(folder))
     return AROUND.format(server=server)
 
 
 @contextmanager
-def nginx(folder: Path, node_port: int) -> Iterator[int]:
+def nginx(folder: Path, node_port: int, readers: Sequence[int] = ()) -> Iterator[int]:
     """Run nginx with a new certificate; yield its port."""
     if shutil.which("nginx") is None or shutil.which("openssl") is None:
         pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
@@ -57,7 +58,7 @@ def nginx(folder: Path, node_port: int) -> Iterator[int]:
         check=True,
         capture_output=True,
     )
-    (folder / "nginx.conf").write_text(written(folder, node_port, port))
+    (folder / "nginx.conf").write_text(written(folder, node_port, port, readers))
     running = subprocess.Popen(["nginx", "-p", str(folder), "-c", str(folder / "nginx.conf")])
     try:
         wait_for(lambda: running.poll() is None and _answers(port), "nginx")

@@ -77,9 +77,7 @@ class PostgresServer:
 
     def kill(self) -> None:
         """Kill the server and all child processes as a power cut would, and wait until all are gone."""
-        own = self._process.pid
-        listed = subprocess.run(["ps", "--ppid", str(own), "-o", "pid="], capture_output=True, check=False)
-        children = [int(word) for word in listed.stdout.split()]
+        children = self._children()
         self._process.kill()
         self._process.wait()
         for child in children:
@@ -87,6 +85,18 @@ class PostgresServer:
                 os.kill(child, signal.SIGKILL)
         while any(map(_is_alive, children)):  # their memory is in use until then
             time.sleep(0.01)
+
+    def send_signal(self, number: int) -> None:
+        """Send a signal to the server and all its child processes."""
+        self._process.send_signal(number)
+        for child in self._children():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(child, number)
+
+    def _children(self) -> list[int]:
+        own = self._process.pid
+        listed = subprocess.run(["ps", "--ppid", str(own), "-o", "pid="], capture_output=True, check=False)
+        return [int(word) for word in listed.stdout.split()]
 
     def stop(self) -> None:
         """Stop the server, and remove the folder."""

@@ -18,7 +18,8 @@ from tests.support.staff_workspace import attended
 
 pytestmark = pytest.mark.usefixtures("without_npm")
 
-UNITS = units(Path("/bin/true"))
+UNITS = units(Path("/bin/true"), "district")
+READER_UNIT = "pledger-reader-district@.service"
 SERVICES = [name for name in UNITS if name.endswith(".service")]
 EXPOSURE_MAX = 15
 """Of 100, as ``systemd-analyze security`` counts; a service without a sandbox has 96."""
@@ -41,7 +42,7 @@ def test_it_shows_its_plan_does_it_and_does_nothing_the_second_time(tmp_path: Pa
     assert {made[name][0] for name in private} == {0o700}
     assert made["var/lib/pledger/district.passphrase"][:2] == (0o600, os.geteuid())
     assert (tmp_path / "var/lib/pledger/district.passphrase").read_text() == f"{PASSPHRASE}\n"
-    assert {f"etc/systemd/system/{name}" for name in UNITS} < made.keys()
+    assert {f"etc/systemd/system/{name}" for name in UNITS if name != READER_UNIT} < made.keys()
     assert "etc/systemd/system/multi-user.target.wants/pledger@district.service" in made
     if os.geteuid() == 0:
         [user] = [line.split(":") for line in (tmp_path / "etc/passwd").read_text().splitlines()]
@@ -60,6 +61,20 @@ def test_it_adds_only_what_is_missing_and_keeps_the_web_server_s_old_file(tmp_pa
         done["web_server"],
         "another site",
     )
+
+
+def test_readers_get_a_unit_and_their_lines_for_nginx(tmp_path: Path) -> None:
+    words = (*INSTALL, tmp_path, "--yes", "--reader-at", "10.0.0.3:8701")
+    assert "add --web-server nginx" in say(*words, code=2)
+    words = (*words, "--web-server", "nginx")
+    assert "not a reader's address" in say(*words, "--reader-at", "a:1; evil", code=2)
+    assert tree(tmp_path) == {}
+    said = say(*words)
+    assert "server 10.0.0.3:8701;" in said and 'readers = ["10.0.0.3:8701"]' in said
+    assert "on 10.0.0.3: systemctl enable --now pledger-reader-district@8701" in said
+    assert "--dir %S/pledger/district " in (tmp_path / "etc/systemd/system" / READER_UNIT).read_text()
+    found_agencies(tmp_path / "var/lib/pledger")
+    assert "pledger node store copy" in say(*words, code=2)
 
 
 @pytest.mark.parametrize("wrong", ["passphrase", "address", "name"])
@@ -97,5 +112,8 @@ def test_the_commands_of_the_units_are_ours(name: str, tmp_path: Path) -> None:
     """The command gets past its options, and fails only because the agency is missing."""
     (tmp_path / "passphrase").write_text(PASSPHRASE)
     [typed] = re.findall(r"^ExecStart=/bin/true (.*)$", UNITS[name], re.MULTILINE)
-    words = [re.sub(r"^(%[Sd])?/", f"{tmp_path}/", word) for word in typed.split()]
+    words = [
+        re.sub(r"^(%[Sd])?/", f"{tmp_path}/", word)
+        for word in typed.replace("--reader %i", "--reader 8701").split()
+    ]
     assert re.search("node.toml(: No such file| does not exist)", say(*words, code=None))
