@@ -19,7 +19,8 @@ RUN if [ -f /src/build/nacl-fast.min.js ]; \
     then set -- --tweetnacl /src/build/nacl-fast.min.js; \
     else apt-get update -q && apt-get install -q -y --no-install-recommends npm ca-certificates; fi \
  && /opt/pledger/bin/pledger node tweetnacl "$@"
-RUN install --mode 755 /src/docker/found.sh /opt/pledger/bin/found-trial-ledger
+RUN install --mode 755 /src/docker/found.sh /opt/pledger/bin/found-trial-ledger \
+ && install --mode 755 /src/docker/readers/found.sh /opt/pledger/bin/found-trial-agency
 
 FROM ${BASE}
 RUN python3 --version 2>/dev/null \

@@ -1,6 +1,7 @@
 # A trial ledger of three agencies: `docker compose up` builds the image, founds the ledger once, and runs the nodes.
 x-container: &container
-  image: ${PLEDGER_IMAGE:-pledger}
+  image: ${PLEDGER_IMAGE:-built.invalid/pledger}  # no registry has this name, for versions that ignore pull_policy
+  pull_policy: never
   hostname: agency  # if the host name changes, a node assumes that its database was copied
   volumes: ["agencies:/var/lib/pledger"]
   stop_grace_period: 15s

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Builds the image, and runs one agency with one volume. Then lets `docker compose up` found three agencies, interrupts that
 # once, types the commands that it prints, kills one container and cuts another off the network, and verifies the dossier
-# without any network. Exits with status 0 only if all checks pass, and leaves nothing behind but a base image (KEEP=1 leaves
-# it running).
+# without any network. Exits with status 0 only if all checks pass, and leaves nothing behind but base images (KEEP=1 leaves
+# it running). Before the three agencies start, it also runs docker/readers, and adds and kills readers.
 #   docker/smoke.sh            needs root, as files are given to the container's user, and an engine or Debian's docker.io
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -17,15 +17,19 @@ say() { printf '[%3d s] %s\n' "$SECONDS" "$*"; }
 fail() { say "FAILED: $*" >&2; exit 1; }
 
 compose() (
-    cd docker
+    cd "${project:-docker}"
     if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi
 )
+
+with_readers() { project=docker/readers COMPOSE_PROJECT_NAME=readers-smoke PROXY_PORT=$DISTRICT_PORT compose "$@"; }
 
 clean_up() {
     status=$?
     trap '' INT TERM
     [ "$status" = 0 ] || compose logs --tail 20 2>/dev/null || true
+    [ "$status" = 0 ] || with_readers logs --tail 20 2>/dev/null || true
     if [ -z "${KEEP:-}" ]; then
+        with_readers down --volumes --timeout 5 >/dev/null 2>&1 || true
         compose down --volumes --timeout 5 >/dev/null 2>&1 || true
         docker rm --force pledger-smoke-single >/dev/null 2>&1 || true
         docker volume rm --force pledger-smoke-single >/dev/null 2>&1 || true
@@ -59,14 +63,35 @@ until_true() {
     done
 }
 
+has_image() { docker image inspect "$1" >/dev/null 2>&1 || timeout 60 docker pull -q "$1" >/dev/null 2>&1; }
+
 find_base() {
     export PLEDGER_BASE=debian:bookworm-slim
-    if docker image inspect $PLEDGER_BASE >/dev/null 2>&1 || timeout 60 docker pull -q $PLEDGER_BASE >/dev/null 2>&1; then return; fi
+    if has_image $PLEDGER_BASE; then return; fi
     PLEDGER_BASE=pledger-base
     docker image inspect $PLEDGER_BASE >/dev/null 2>&1 && return
     command -v mmdebstrap >/dev/null || fail "no image of Debian is reachable, and mmdebstrap to make one is not installed"
     say "no image of Debian is reachable: making one from Debian's packages"
     mmdebstrap --quiet --variant=minbase --include=python3-venv,ca-certificates bookworm | docker import - $PLEDGER_BASE >/dev/null
+}
+
+# Without a registry, one image with Debian's PostgreSQL and nginx stands for both official images.
+find_servers() {
+    if [ "$PLEDGER_BASE" != pledger-base ] && has_image postgres:16 && has_image nginx:1.28; then return; fi
+    export POSTGRES_IMAGE=pledger-servers NGINX_IMAGE=pledger-servers
+    docker image inspect pledger-servers >/dev/null 2>&1 && return
+    say "no images of PostgreSQL and nginx are reachable: making one from Debian's packages"
+    cat >"$work/database.sh" <<'SCRIPT'
+set -e
+export PATH="$(echo /usr/lib/postgresql/*/bin):$PATH" PGDATA=/tmp/data
+initdb --username "$POSTGRES_USER" --auth trust --encoding UTF8
+echo 'host all all all trust' >>$PGDATA/pg_hba.conf
+{ echo "CREATE DATABASE $POSTGRES_DB;"; cat /docker-entrypoint-initdb.d/*.sql; } | postgres --single postgres
+exec postgres -h 0.0.0.0 -k /tmp
+SCRIPT
+    mmdebstrap --quiet --variant=minbase --include=postgresql,nginx-light \
+        --customize-hook="install --mode 644 $work/database.sh \"\$1\"/database.sh" bookworm \
+        | docker import --change 'CMD ["/sbin/runuser", "-u", "postgres", "sh", "/database.sh"]' - pledger-servers >/dev/null
 }
 
 # pledger ARGUMENTS...: the command of the image, as a user of this machine would type it
@@ -113,6 +138,43 @@ run_single_agency() {
     until_true 60 "the single node is not healthy in a new container" is_healthy $name
     "${clerk[@]}" verify >"$work/last" && "${clerk[@]}" portfolio p1 >/dev/null || { cat "$work/last" >&2; fail "the ledger is not the same"; }
     docker rm --force $name >/dev/null
+}
+
+# reaches_node COUNT: so many junk requests to the proxy are all refused by the node itself
+reaches_node() {
+    python3 -c '
+import http.client, sys
+for _ in range(int(sys.argv[2])):
+    proxy = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]), timeout=30)
+    proxy.request("POST", "/v1/requests", bytes(200))
+    answer = proxy.getresponse()
+    assert answer.status in (400, 422) and answer.headers["Pledger-Agency"], answer.status
+' "$DISTRICT_PORT" "$1"
+}
+
+# is_in_use CONTAINER: the reader is ready, and the proxy asks it
+is_in_use() {
+    reaches_node 64 || return
+    docker exec "$1" python -c "import urllib.request as web; print(web.urlopen('http://127.0.0.1:8700/metrics').read().decode())" >"$work/metrics"
+    grep '^pledger_reader_ready 1' "$work/metrics" && grep 'outcome="passed_on"} [1-9]' "$work/metrics"
+}
+
+names_a_reader() { { with_readers exec -T node pledger --json node doctor || true; } | grep '"state": "reader"'; }
+
+run_readers() {
+    local count reader readers
+    find_servers
+    for count in 1 3; do
+        with_readers up --detach --scale reader=$count >"$work/up.log" 2>&1 || { tail -20 "$work/up.log" >&2; fail "up with $count readers"; }
+        mapfile -t readers < <(with_readers ps -q reader)
+        [ ${#readers[@]} = $count ] || fail "${#readers[@]} readers run instead of $count"
+        for reader in "${readers[@]}"; do until_true 60 "one of $count readers is not in use" is_in_use "$reader"; done
+    done
+    ! names_a_reader || fail "the doctor complains about a healthy reader"
+    docker kill --signal KILL "${readers[@]}" >/dev/null
+    until_true 60 "the proxy does not fall back to the node" reaches_node 1
+    until_true 60 "the doctor does not miss the readers" names_a_reader
+    with_readers down --volumes --timeout 5 >/dev/null 2>&1
 }
 
 url() { echo "http://127.0.0.1:${port[$1]}"; }
@@ -168,6 +230,8 @@ say "built the image: $(docker image inspect $PLEDGER_IMAGE --format '{{.Size}}'
 [ "$(docker run --rm --entrypoint id $PLEDGER_IMAGE -u)" = 10001 ] || fail "the image runs as root"
 run_single_agency
 say "init and a node share one volume, and the ledger outlives its container"
+run_readers
+say "--scale adds readers, and the node answers without them"
 up
 for name in "${agencies[@]}"; do until_true 60 "$name does not sequence" sequences "$name"; done
 ledger=$(pledger --json node doctor --status --url "$(url district)" | field ledger_id)
