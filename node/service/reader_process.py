@@ -29,7 +29,7 @@ from node.store.database import NeedsNode
 from node.turns import Turns
 from pledger.base.version import VERSION
 from pledger.protocol.environment import Environment
-from pledger.protocol.messages import Request, Response
+from pledger.protocol.messages import TEXT, Request, Response
 from pledger.protocol.node_name import NAME_HEADER, NodeName
 from pledger.protocol.signed_request import REQUESTS_PATH
 
@@ -61,6 +61,8 @@ class _ReaderRoutes:
             return await self._env.run_in_db_thread(self._status)
         if (request.method, request.path) == ("GET", METRICS_PATH):
             return await self._env.run_in_db_thread(self._metrics)
+        if (request.method, request.path) == ("GET", operations.HEALTH.path):
+            return Response(status=200, body=b"ok\n", content_type=TEXT)
         raise NeedsNode
 
     def _answer_signed(self, body: bytes) -> Response:
