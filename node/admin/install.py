@@ -7,6 +7,7 @@ root folder, which is ``/`` on a real server.
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sysconfig
 from collections.abc import Callable, Iterator, Sequence
@@ -21,7 +22,7 @@ from ledger.origin import check_name
 from node.admin.backup import backups_in
 from node.directory.config import (
     FILE_NAME,
-    check_readers_possible,
+    Config,
     is_address,
     is_url,
     load_config,
@@ -224,6 +225,18 @@ def reader_units(server: ServerPlan) -> list[tuple[str, str]]:
     """Return the host of each reader, and the name of its systemd unit."""
     addresses = map(parse_address, server.readers)
     return [(host, f"pledger-reader-{server.agency}@{port}") for host, port in addresses]
+
+
+def check_readers_possible(config: Config) -> None:
+    """Raise `Usage` on SQLite, where a reader's snapshots would keep erased bytes in the files."""
+    if not config.log_store:
+        raise Usage(
+            "readers need PostgreSQL, and this node uses SQLite. Make two empty databases (see "
+            "POSTGRESQL.md), stop the node, then: pledger node store copy --log-store LOG_ADDRESS "
+            "--key-store KEYS_ADDRESS --dir {dir}. If the node has never run, write log_store and key_store "
+            "into node.toml instead",
+            shlex.quote(str(config.directory)),
+        )
 
 
 def _check_readers(server: ServerPlan) -> None:
