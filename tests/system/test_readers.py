@@ -169,7 +169,7 @@ class Drill:
             family.answered.append((action, answer.get("visits", [hour])[-1]))
         return True
 
-    def ask_each_reader(self, actions: Sequence[str] = ("see", "shown")) -> None:
+    def ask_each_reader(self, actions: Sequence[str] = ("shown", "see")) -> None:
         """Ask the readers themselves until they answer, so that the node cannot keep the promise for them."""
         for port, action in itertools.product(self.readers.keys() - {self.frozen_port}, actions):
             wait_for(partial(self.visit, port, self.target, action), f"a reader to answer {action}")
@@ -216,7 +216,7 @@ class Drill:
                 )
                 getattr(self, step)()
                 wait_for(partial(self.visit, self.agency.port, self.families[0], "see"), "the node")
-                self.ask_each_reader(["see"] if step == "repair_loss" else ["see", "shown"])
+                self.ask_each_reader(["see"] if step == "repair_loss" else ["shown", "see"])
         for reader in self.readers.values():
             [kilobytes] = re.findall(
                 r"VmRSS:\s+(\d+)", Path(f"/proc/{reader.process.pid}/status").read_text()
