@@ -17,6 +17,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NoReturn
 
+from ledger.caches import clear_caches
 from ledger.errors import LedgerError, StoreError
 from ledger.origin import parse_origin
 from ledger.records.requests import Envelope
@@ -89,6 +90,7 @@ class Reader:
 
     def look(self, now_ms: Callable[[], int]) -> None:
         """Connect if necessary, and follow the node's log and keys. Call this every second."""
+        clear_caches()  # a reader does not learn of erasures
         try:
             with contained("other"):
                 self._look(now_ms)

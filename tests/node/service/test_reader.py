@@ -35,6 +35,7 @@ from pledger.protocol.submission import Submission
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies, mark
 from tests.support.family_client import ask_family
 from tests.support.links import show
+from tests.support.live_objects import holders_of
 from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.postgres_server import PostgresServer
 from tests.support.procedures import drive
@@ -342,3 +343,12 @@ def test_on_sqlite_no_tag_links_the_waiting_rows_of_a_pupil(tmp_path: Path) -> N
     with closing(school.node):
         assert school.reads("clerk", ANNA[2])
         assert school.node.stores.database.column("SELECT about FROM access_journal") == [None]
+
+
+def test_a_reader_forgets_the_text_of_records_each_second(pair: Pair) -> None:
+    pieces = b"basket ", b"weaving"
+    pair.school.enter(mark("anna", b"".join(pieces).decode(), number=9), number=9)
+    pair.ask()
+    assert holders_of(*pieces)
+    pair.look()
+    assert not holders_of(*pieces)
