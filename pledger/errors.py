@@ -10,7 +10,7 @@ command to type.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
@@ -117,6 +117,8 @@ class CellProblem:
     """The cell with the value to record, such as "M4"; "" for typed values."""
     code: str = INVALID
     """A rule of the ledger (`ledger.rules`), or the code of a check on this computer."""
+    pseudonym: bytes = field(default=b"", repr=False, compare=False)
+    """The pupil whose record the node has refused."""
     existing: ExistingRecord | None = None
     enrolment: bytes | None = None
     """For a day before the pupil's first enrolment: the hash of that enrolment, whose day may be wrong."""

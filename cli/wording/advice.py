@@ -182,7 +182,11 @@ _BY_CODE: Mapping[str, Advice] = {
     ),
     "record.enrolment": _LOST_AT_THE_NODE,
     "record.notice": _LOST_AT_THE_NODE,
-    "record.supersedes": _LOST_AT_THE_NODE,
+    "record.supersedes": replace(
+        _LOST_AT_THE_NODE,
+        page_text=Sentence("Somebody else has already changed this record, or the server has lost it."),
+    ),
+    "record.identity": Advice(page_text=Sentence("This has already been recorded with different values.")),
     "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the workspace's folder")),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
     "program.closed": Advice(

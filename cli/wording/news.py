@@ -20,6 +20,10 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         "two different people have used your check code, so this computer exchanges nothing with either of "
         "them. Get a new code, and read it out to one colleague only"
     ),
+    "desk.closed": Sentence(
+        "proposals from families are switched off, and any that were in the inbox are lost. You can switch "
+        "them on under Settings"
+    ),
     "entry.dropped": Sentence(
         "the node reports that some records of the waiting entry {entry} are already recorded. Duplicates "
         "removed from the outbox: {records}"
@@ -65,6 +69,15 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     "family.not_fetched": Sentence(
         "the families' erasures and objections could not be fetched, so some may be missing on this "
         "computer: {problem}"
+    ),
+    "key.ended": Sentence(
+        "a staff key of your school is no longer in use. Neither colleagues nor the server can bring back "
+        "what was only on its computer: photos and scans, the inbox, unsent lists, import settings, the "
+        "draft of the new school year, copies of privacy notices, and the lists of colleagues, downloaded "
+        "files and records that families have shared"
+    ),
+    "key.scans_missing": Sentence(
+        "photos or scans of these pupils did not come back: {names}. Their records are still valid"
     ),
     "log.new_era": Sentence(
         "the agency's log continues in a new era, {origin}, authorised by its root key. This workspace has "
@@ -134,6 +147,8 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
         plural="{count} entries were accepted, but the node does not confirm them now, so they may be "
         "missing from the log. They are kept on this computer: try pledger outbox send again later",
     ),
+    "record.changed": Sentence("somebody else has corrected or withdrawn what you signed for: {names}"),
+    "record.refused": Sentence("a list that was waiting was refused because of the records of: {names}"),
     "recovery.old_node": Sentence(
         "pupils whose records may be missing on this computer: {pupils}. The node's software is too old to "
         "send them: ask the agency's operator to upgrade it. Until then, use pledger portfolio to see a "

@@ -30,7 +30,7 @@ const PROPOSAL_STATES = {
   waiting: n("Waiting for the school"),
   recorded: n("Recorded by the school"),
   declined: n("Declined by the school"),
-  lost: n("Not received: send it again"),
+  lost: n("Not received by the school"),
   dropped: n("Deleted before the school answered")
 };
 const PROPOSAL_REASONS = {
@@ -140,6 +140,7 @@ function proposalPage(slip, proposal) {
   const details = Object.keys(fields)
     .filter((name) => name !== "title")
     .map((name) => [titleOf("label", name), valueText(name, fields[name], fields)]);
+  const obstacle = whyNoProposal(slip);
   const mayRepeat = state !== "waiting" && !FINAL_REASONS.includes(reason) && !slip.isFormer;
   return [
     heading(proposalTitle(proposal)),
@@ -149,8 +150,9 @@ function proposalPage(slip, proposal) {
       ...details,
       [t("Sent to"), schoolOf(slip) + ", " + dayText(proposal.sent_on)]
     ]),
+    mayRepeat && obstacle && soft(obstacle),
     buttons(
-      mayRepeat && button(t("Send it again"), toForm(slip, proposal), "main"),
+      mayRepeat && !obstacle && button(t("Send it again"), toForm(slip, proposal), "main"),
       state === "waiting"
         ? button(t("Take back the proposal"), to(confirmTakeBack, slip, proposal))
         : button(t("Remove it from the list"), () => takeBack(slip, proposal))

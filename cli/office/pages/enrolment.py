@@ -19,8 +19,9 @@ from cli.office.pages.pupils import (
     pupil_page,
 )
 from cli.office.pages.records import other_pupils, signing_texts
-from cli.office.pages.signing import SigningTexts, propose, propose_draft, refusal_text, refuse
-from cli.office.web.answers import GoTo, Message, Page, PageRequest, page, path_of
+from cli.office.pages.signing import SigningTexts, propose, propose_draft, refusal_text
+from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, page, path_of
+from cli.office.web.errors import refuse
 from cli.office.web.render import day, word
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
@@ -62,7 +63,7 @@ routes = Routes()
 _CHILD_FIELDS = ("name", "local_id", SECOND_NUMBER, "class", "class_level", "date", "entry_type")
 
 
-@routes.form("add", task="enrol")
+@routes.form("add", task="enrol", fills_form=True)
 @routes.get("add/{in_class}", task="enrol")
 def add_pupil(office: Office, request: PageRequest) -> Job:
     """Show the form for a new pupil. If it is filled in, check the child like a row of a class list."""
@@ -95,15 +96,13 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     shown = SigningTexts(
         title=say("Enrol {name}", typed["name"]),
         back=path_of(child.pupil),
-        form="add",
-        typed={name: request.text(name) for name in (*typed, "shown_on", "is_another", "is_model")},
         done=say("The child is enrolled. Now make the family's slip."),
     )
     if not child.is_chosen:
-        return refuse(shown, child.text or say("{name} is enrolled already.", child.pupil.name))
+        return refuse(child.text or say("{name} is enrolled already.", child.pupil.name))
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
-        return refuse(shown, *map(problem_text, plan.problems))
+        return refuse(*map(problem_text, plan.problems))
     rows = [
         (say("Class"), "", class_text(child.row.cells["class"], level)),
         (say("First day in the class"), "", day(child.row.cells["date"])),
@@ -219,7 +218,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     needs_slip = name != current.name and bool(current.slip) and office.offers("act_for_family", pupil)
     number = clean(request.text(SECOND_NUMBER)) if SECOND_NUMBER in request.fields else current.second_number
     if fault := second_number_fault(by_number(session.register.pupils.values()), current, number):
-        return refuse(signing_texts(pupil, spoken("label", SECOND_NUMBER)), translated(fault))
+        return refuse(translated(fault))
     if (changed := replace(current.with_second_number(number), name=name)) != current:
         session.store_names(changed)
     if to_class not in ("", pupil.class_name):
@@ -236,12 +235,12 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     )
 
 
-def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: Pupil, step: Step) -> Page:
+def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: Pupil, step: Step) -> Answer:
     """Return the page that proposes to move a pupil to another class, or the reasons against the move."""
     if step.fault:
-        return refuse(shown, translated(step.fault))
+        return refuse(translated(step.fault))
     if not step.day:
-        return refuse(shown, say("Enter the first day in the new class."))
+        return refuse(say("Enter the first day in the new class."))
     move = move_pupils(
         session, [session.register.pupils[pupil.local_id]], step.class_name, step.day, step.level
     )
@@ -251,16 +250,15 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
             early = say(
                 "That date is in the future. To prepare a move in advance, use «The new school year»."
             )
-            return refuse(shown, early)
+            return refuse(early)
         if all(problem.code == "record.identity" for problem in plan.problems):
             return refuse(
-                shown,
                 say(
                     "A move or an enrolment is already recorded for this child on that date. Choose a later "
                     "date."
                 ),
             )
-        return refuse(shown, *map(refusal_text, plan.problems))
+        return refuse(*map(refusal_text, plan.problems))
     new_class = class_text(move.classes[pupil.pseudonym], step.level)
     rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)

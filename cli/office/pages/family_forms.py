@@ -161,7 +161,7 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
     Add a note if a colleague still has to confirm the request."""
     text = say(
         "The family's request is not in force yet. A colleague must confirm it by {until}, by entering the "
-        "number {number} on their home page.",
+        "number {number} under «Confirm a request».",
         until=day(made.until) if made.until else "",
         number=made.number,
     )

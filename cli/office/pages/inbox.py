@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from cli.office.pages.pupils import achievement_kinds
-from cli.office.pages.signing import SigningTexts, propose_draft, result_message
-from cli.office.parts.fields import FIELD, fields_of, filled, line_about, other_faults, typed_in
+from cli.office.pages.signing import SigningTexts, after_signing, propose_draft
+from cli.office.parts.fields import fields_of, filled, line_about, other_faults, typed_in
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, Picture, page, path_of
 from cli.office.web.render import day
 from cli.office.web.routes import Job, Routes
@@ -82,7 +82,7 @@ def show_photo(office: Office, request: PageRequest, received: ReceivedProposal)
     return Picture(data=received.photo, content_type="image/jpeg")
 
 
-@routes.form(PAGE + "/{inbox}/{place}", _proposal_in)
+@routes.form(PAGE + "/{inbox}/{place}", _proposal_in, fills_form=True)
 def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Show an achievement that a family proposed in a form. Once the clerk has confirmed seeing the original
     document, show the record for signing."""
@@ -102,8 +102,6 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
         title=title,
         back=PAGE,
         about=f"{office.name_of(received.pupil)}, {received.pupil.class_name}",
-        form=path,
-        typed={**{FIELD + name: text for name, text in typed.items()}, "kind": kind, "seen": "1"},
         photo=f"{path}/photo",
         sign_with=partial(_sign, received, received.pupil),
     )
@@ -156,11 +154,11 @@ def _review_page(
 
 def _sign(
     received: ReceivedProposal, pupil: Pupil, session: Session, sign: Callable[[Session], SubmitResult]
-) -> GoTo:
+) -> Answer:
     """Sign a proposed achievement, and redirect with a message on whether the family was notified."""
     result, answer = sign_proposal(session, received, sign)
     if result.is_refused or result.waiting:
-        return GoTo("signed", result_message(result, ""))
+        return after_signing(session, result, "signed")
     if answer == "told":
         return GoTo(PAGE, Message(say("Recorded. The family will see the achievement on their page.")))
     if answer == "gone":

@@ -8,11 +8,12 @@ from functools import partial
 
 from cli.office.pages.classes import chosen_book, class_of_year_in
 from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
-from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text, refuse
+from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text
 from cli.office.pages.subjects import ask_about_subject
-from cli.office.parts.fields import FIELD, fields_of, filled, line_about, typed_in
+from cli.office.parts.fields import fields_of, filled, line_about, typed_in
 from cli.office.parts.scans import remember_scan
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
+from cli.office.web.errors import refuse
 from cli.office.web.render import mark_text, term_name
 from cli.office.web.routes import NOT_OFFERED, Job, Routes
 from cli.office.web.state import Office
@@ -66,20 +67,12 @@ class MarkColumn:
         """Subject and term, in words."""
         return f"{self.subject}, {term_name(self.term)}"
 
-    @property
-    def form_values(self) -> dict[str, str]:
-        """The values of the form, by the names of its fields."""
-        values = {"subject": self.subject, "term": self.term, "scale": self.scale}
-        for cell in self.cells:
-            values |= {f"mark-{cell.address}": cell.typed, f"was-{cell.address}": cell.was}
-        return values
-
     def fields(self, value: str) -> dict[str, str]:
         """Return the fields of a new mark."""
         return mark_fields(self.year, self.term, self.subject, self.scale, value)
 
 
-@routes.post("marks/{class}/{year}", class_of_year_in, task="give_marks")
+@routes.form("marks/{class}/{year}", class_of_year_in, task="give_marks", fills_form=True)
 def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
     """Show a form for a class's marks in one subject and term. Once it is submitted, show the new and changed
     marks for signing."""
@@ -89,8 +82,9 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
     is_just_chosen = "scale" not in request.fields
     if is_just_chosen and (question := ask_about_subject(office, request, column.form, "subject")):
         return question
-    if not request.text("check"):
-        return _column_page(office, column, {})
+    if not request.text("check") or request.text("change"):
+        faults = {problem.pseudonym: problem.text for problem in request.problems if problem.pseudonym}
+        return _column_page(office, column, faults)
     session = yield say("Contacting the server")
     return _propose_marks(office, session, column)
 
@@ -127,11 +121,11 @@ def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) 
 
 def _cell_of(request: PageRequest, pupil: Pupil, recorded: Record | None) -> MarkCell:
     address = in_address(pupil.pseudonym)
-    if f"mark-{address}" in request.fields:
-        was, typed = request.text(f"was-{address}"), clean(request.text(f"mark-{address}"))
-    else:
+    was = request.text(f"was-{address}")
+    typed = clean(request.text(f"mark-{address}"))
+    if typed == was:  # an untouched cell follows corrections and erasures
         was = typed = recorded.fields["value"] if recorded else ""
-    return MarkCell(pupil=pupil, address=address, recorded=recorded, was=was, typed=typed)
+    return MarkCell(pupil=pupil, address=address, recorded=recorded, was=was if recorded else "", typed=typed)
 
 
 def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]) -> Page:
@@ -149,7 +143,7 @@ def _column_page(office: Office, column: MarkColumn, faults: Mapping[bytes, str]
     )
 
 
-def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page:
+def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Answer:
     """Propose all new and changed marks under one signature, or show the column again with the errors."""
     changed = [cell for cell in column.cells if cell.typed != cell.was]
     new = [(cell.pupil, column.fields(cell.typed)) for cell in changed if cell.typed and not cell.recorded]
@@ -163,8 +157,6 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Page
         title=column.title,
         about=say("Class {name}", column.class_name),
         back=column.class_page,
-        form=column.form,
-        typed=column.form_values,
     )
     rows = [
         *(
@@ -206,16 +198,14 @@ def _propose_list(
     listed: TypedList,
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
-) -> Page:
+) -> Answer:
     """Return the signing page for typed records, with any warnings and the pupils who already have the
     record."""
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
     notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
     records = [*corrections, *(record for _, record in listed.new)]
     if not records:
-        return refuse(
-            shown, *notes or [say("There is nothing to change: the record already has these values.")]
-        )
+        return refuse(*notes or [say("There is nothing to change: the record already has these values.")])
     if not listed.is_checked:
         notes.append(say("The server is not responding. It will check the record once it has been sent."))
     sign = partial(record_typed, records=records, title=shown.title)
@@ -239,26 +229,20 @@ def choose_kind(office: Office, request: PageRequest) -> Answer:
     return GoTo(f"achievement/{request.text('class')}/{request.text('kind')}")
 
 
-@routes.form("achievement/{class}/{kind}")
+@routes.form("achievement/{class}/{kind}", fills_form=True)
 def add_achievement(office: Office, request: PageRequest) -> Job:
     """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
     view, kind = office.view(), request.text("kind")
     if kind not in achievement_kinds(view):
         return NOT_OFFERED if kind in view.record_schema.kinds else NOTHING
-    ticked, typed = set(" ".join(request.texts("chosen")).split()), typed_in(request)
+    ticked, typed = set(request.texts("chosen")), typed_in(request)
     pupils = in_order(
         pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked
     )
     remember_scan(office, request)
     if not (typed and pupils) or request.text("change"):
         return _achievement_page(office, request, ticked, ())
-    values = {f"{FIELD}{name}": text for name, text in typed.items()}
-    shown = SigningTexts(
-        title=spoken("title", kind),
-        back=f"class/{request.text('class')}",
-        form=f"achievement/{request.text('class')}/{kind}",
-        typed={**values, "chosen": " ".join(ticked)},
-    )
+    shown = SigningTexts(title=spoken("title", kind), back=f"class/{request.text('class')}")
     session = yield say("Contacting the server")
     listed = check_typed(session, kind, [(pupil, typed) for pupil in pupils], shown.title)
     if listed.problems:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from cli.office.pages.signing import result_message
+from cli.office.pages.signing import after_signing, result_message
 from cli.office.parts.differences import correct_chosen
 from cli.office.web.answers import GoTo, Message, Page, PageRequest, page
 from cli.office.web.routes import Job, Routes
@@ -50,8 +50,11 @@ def read_returned(office: Office, request: PageRequest) -> Job:
     return show_returned(office, session, files)
 
 
-def _shown_in(office: Office, request: PageRequest) -> ShownMarksheets | Page:
-    return office.kept(request.text("list"), ShownMarksheets) or page("too_old.html", status=409)
+def _shown_in(office: Office, request: PageRequest) -> ShownMarksheets | GoTo:
+    forgotten = Message(
+        say("The marksheets are no longer open, and nothing was signed. Choose them again."), "wait"
+    )
+    return office.kept(request.text("list"), ShownMarksheets) or GoTo("import", forgotten)
 
 
 @routes.post("returned/correct", _shown_in)
@@ -77,7 +80,6 @@ def sign(office: Office, request: PageRequest, shown: ShownMarksheets) -> Job:
     count = say(
         "{count} record is now in the ledger.", done.recorded, plural="{count} records are now in the ledger."
     )
-    message = result_message(done, count)
-    if current.refused or current.plan.problems:
-        return show_returned(office, session, shown.files, message)
-    return GoTo("classes", message)
+    if (current.refused or current.plan.problems) and not done.is_refused:
+        return show_returned(office, session, shown.files, result_message(done, count))
+    return after_signing(session, done, "classes", count)

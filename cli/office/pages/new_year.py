@@ -10,9 +10,9 @@ from functools import partial
 
 from cli.office.pages.enrolment import last_notice, shown_notice
 from cli.office.pages.pupils import class_address, class_of
-from cli.office.pages.signing import SigningTexts, propose, refusal_text, refuse
-from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page
-from cli.office.web.errors import ErrorMessage, describe_error
+from cli.office.pages.signing import SigningTexts, propose, refusal_text
+from cli.office.web.answers import Answer, ErrorMessage, GoTo, Message, Page, PageRequest, in_address, page
+from cli.office.web.errors import describe_error, refuse
 from cli.office.web.render import day, word
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
@@ -206,13 +206,13 @@ def check_step(office: Office, request: PageRequest) -> Job:
     shown = SigningTexts(title=titles[name], back=PAGE)
     progress = progress_of(session.register, draft, office.today)
     if not draft.is_saved:
-        return refuse(shown, say("Review the draft and save it first."))
+        return refuse(say("Review the draft and save it first."))
     if not progress[name].due and progress[name].later:
-        return refuse(shown, say("You can sign this step on or after {day}.", day(progress[name].next_day)))
+        return refuse(say("You can sign this step on or after {day}.", day(progress[name].next_day)))
     if not progress[name].due:
-        return refuse(shown, say("This has already been recorded."))
+        return refuse(say("This has already been recorded."))
     if name == "enrol" and (progress["leave"].due or progress["move"].due):
-        return refuse(shown, say("First sign the steps for the children who leave and who move up."))
+        return refuse(say("First sign the steps for the children who leave and who move up."))
     if name == "enrol":
         return _propose_newcomers(office, session, shown, draft, request)
     return _propose_steps(office, session, shown, draft, are_leaving=name == "leave")
@@ -220,7 +220,7 @@ def check_step(office: Office, request: PageRequest) -> Job:
 
 def _propose_steps(
     office: Office, session: Session, shown: SigningTexts, year: YearDraft, *, are_leaving: bool
-) -> Page:
+) -> Answer:
     """Show for signing the new school year's records that are due, for leavers or for pupils who stay."""
     pairs = [
         (pupil, step)
@@ -237,14 +237,14 @@ def _propose_steps(
         except ListRefused as error:
             faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
     if faults:
-        return refuse(shown, *faults)
+        return refuse(*faults)
     if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
         check_enrolments_unchanged(session, Move(drafts=drafts))
     numbered = [draft._replace(row=number) for number, draft in enumerate(drafts, start=1)]
     plan = make_plan(session, numbered, offline=False, again=True)
     if plan.problems:
         names = {number: pupil.name for number, (pupil, _) in enumerate(pairs, start=1)}
-        return refuse(shown, *(f"{names[fault.row or 1]}: {refusal_text(fault)}" for fault in plan.problems))
+        return refuse(*(f"{names[fault.row or 1]}: {refusal_text(fault)}" for fault in plan.problems))
     classes = {pupil.pseudonym: step.class_name for pupil, step in pairs if step.class_name}
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=classes), offline=False)
     rows = [
@@ -281,24 +281,24 @@ def _step_text(step: Step) -> str:
 
 def _propose_newcomers(
     office: Office, session: Session, shown: SigningTexts, year: YearDraft, request: PageRequest
-) -> Page:
+) -> Answer:
     """Propose the enrolment of the newcomers whose first day has come."""
     notice = shown_notice(office, request)
     if notice is None:
-        return refuse(shown, say("Choose the privacy notice that the family was shown, and enter the date."))
+        return refuse(say("Choose the privacy notice that the family was shown, and enter the date."))
     rows = [
         child.row(number, year.first_day, request.text(f"how-{in_address(child.class_name)}"))
         for number, child in enumerate(year.newcomers, start=1)
     ]
     rows = [row for row in rows if row.cells["date"] <= office.today.isoformat()]
     if not all(row.cells["entry_type"] for row in rows):
-        return refuse(shown, say("Choose where the new children come from."))
+        return refuse(say("Choose where the new children come from."))
     enrolment = read_enrolment(session, rows, notice, {row.address: True for row in rows})
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
         names: Mapping[str, str] = {row.cell: row.cells["name"] for row in rows}
         faults = (f"{names.get(problem.cell, '')}: {problem_text(problem)}" for problem in plan.problems)
-        return refuse(shown, *faults)
+        return refuse(*faults)
     notes = [
         f"{child.pupil.name}: {child.text or say('already enrolled')}"
         for child in enrolment.children

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from cli.office.web.answers import Answer, GoTo, Page, PageRequest, page
-from cli.office.web.errors import page_about
+from dataclasses import replace
+
+from cli.office.web.answers import Answer, BackToForm, GoTo, Page, PageRequest, page
 from cli.office.web.jobs import Worker
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
@@ -20,9 +21,9 @@ def page_of(worker: Worker, number: str) -> Answer:
         return page("nothing.html", status=404)
     if not work.wait(QUICK_S):
         return page("work.html", work=work)
-    if error := work.result.exception():
-        return page_about(error, remarks=work.remarks)
     answer = work.result.result()
+    if isinstance(answer, BackToForm):
+        return replace(answer, remarks=work.remarks)
     if isinstance(answer, Page):
         return Page(template=answer.template, values={"remarks": work.remarks, **answer.values})
     return answer

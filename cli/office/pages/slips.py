@@ -130,7 +130,7 @@ def _make_and_print(
     notes = [*stopped] + [
         say(
             "This slip will not work until a colleague confirms it. They must do so by {until}, by entering "
-            "the number {number} on their home page.",
+            "the number {number} under «Confirm a request».",
             until=day(slip.entered.until),
             number=slip.entered.number,
         )
@@ -195,9 +195,11 @@ def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Jo
 # Requests that need a second member of staff
 
 
-@routes.post("confirm", task="confirm")
+@routes.form("confirm", task="confirm")
 def show_waiting_request(office: Office, request: PageRequest) -> Job:
     """Find by number a family's request that a colleague entered, and show it for confirmation."""
+    if not request.text("waiting"):
+        return page("confirm_number.html")
     session = yield say("Contacting the server")
     return _confirmation_page(office, session, find_waiting(session, request.text("waiting").lower()))
 

@@ -146,7 +146,7 @@ def refusal_of(reason: str) -> Refusal:
     return Refusal(
         why=translated(advice.page_text) or translated(reason).removeprefix(f"{code}: "),
         todo=translated(advice.page_todo)
-        or say("Correct the file and import it again. Existing records will not be changed."),
+        or say("Discard this list, then type or import the corrected records."),
         is_worth_again=advice.is_worth_again,
     )
 

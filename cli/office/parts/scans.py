@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cli.office.parts.fields import FIELD
-from cli.office.web.answers import PageRequest, Upload
+from cli.office.web.answers import FIELD, PageRequest, Upload
 from cli.office.web.state import Office
 from ledger.records.record import Record
 from pledger.i18n import say

@@ -62,7 +62,8 @@ addEventListener("pagehide", () => { document.documentElement.hidden = true; });
 addEventListener("pageshow", ({persisted}) => persisted && location.reload());
 const {session} = document.documentElement.dataset;
 const home = document.currentScript.src.replace("static/office.js", "");
-let [typed, isUsed, isLeaving, failed] = [null, false, false, 0];
+const carried = document.querySelector("[name=filled]");  // a preview has the form that it came from
+let [typed, isUsed, isLeaving, failed] = [carried && carried.form, false, false, 0];
 addEventListener("input", ({target}) => { [typed, isUsed] = [target.form, true]; });
 const begin = performance.now();
 addEventListener("submit", (event) => {

@@ -31,7 +31,7 @@ from dataclasses import dataclass
 from hmac import compare_digest
 from pathlib import Path
 
-from cli.office.web.answers import Answer, PageRequest
+from cli.office.web.answers import Answer
 from pledger.base import system
 from pledger.base.files import disk_errors, is_present, open_to_append, read_file, remove_files, replace_file
 
@@ -58,8 +58,6 @@ class ShownForm:
     """Hash of the values that were sent last."""
     answer: Future[Answer] | None = None
     """The answer to the form, perhaps still in preparation; None if the form can be sent."""
-    typed: PageRequest | None = None
-    """Values that were sent after the office was locked. The form is shown again with these values."""
 
 
 class AccessGuard:

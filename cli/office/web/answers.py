@@ -7,6 +7,7 @@ import os
 import re
 import secrets
 from collections.abc import Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeAlias
@@ -16,6 +17,8 @@ from pledger.errors import CellProblem, Usage
 from pledger.workspace.model.pupil import Pupil
 
 _DIGITS = re.compile("[0-9a-f]{64}")
+FIELD = "field-"
+"""Prefix for the names of a record's fields in a form."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +42,44 @@ class Message(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ErrorMessage:
+    """An error for a page: a text and advice."""
+
+    text: str
+    todo: str = ""
+    problems: tuple[CellProblem, ...] = ()
+    """The errors in a list, each with row and column."""
+    is_damage: bool = False
+    """Whether the workspace is damaged, so that the page offers to restore a backup."""
+
+
+class FilledForm(NamedTuple):
+    """A form as the user has sent it, without passphrases and without the content of files."""
+
+    page: str
+    """The path that shows the form."""
+    action: str
+    fields: Mapping[str, Sequence[str]]
+    files: Sequence[str]
+    """The names of the files that would have to be chosen again."""
+
+
+FILLED: ContextVar[FilledForm | None] = ContextVar("filled", default=None)
+"""The form that the running screen or job is handling."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackToForm:
+    """Shows the filled form again, below the reason. Without a form, the reason gets a page of its own."""
+
+    error: ErrorMessage | None = None
+    form: FilledForm | None = field(default_factory=FILLED.get, repr=False)
+    remarks: Sequence[str] = ()
+    status: int = 200
+    was_locked: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PageRequest:
     """The values of a form, and the values in the address of the page."""
 
@@ -48,6 +89,8 @@ class PageRequest:
     page: str = "classes"
     """The path of the page with the form."""
     message: Message | None = None
+    problems: Sequence[CellProblem] = ()
+    """Why the form that is shown again was refused."""
 
     def text(self, name: str) -> str:
         """Return the text in a field, without spaces at the ends; an empty text for a missing field.
@@ -147,7 +190,7 @@ def path_of(pupil: Pupil) -> str:
     return f"pupils/{in_address(pupil.pseudonym)}"
 
 
-Answer: TypeAlias = Page | GoTo | Download | Picture
+Answer: TypeAlias = Page | GoTo | BackToForm | Download | Picture
 LOCKED = Page(template="unlock.html")
 """Asks for the passphrase. After the passphrase, the same address shows the page that the user wanted."""
 ENDED = Page(template="ended.html")

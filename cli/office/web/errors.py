@@ -2,29 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import replace
 
-from cli.office.web.answers import Page, page
+from cli.office.web.answers import BackToForm, ErrorMessage
 from cli.terminal.output import text_of
 from cli.wording.advice import advice_for_code, advice_for_error, worded
 from ledger.errors import LedgerError
 from pledger.base.failures import Unforeseen
 from pledger.errors import PROBLEMATIC, CellProblem, DamagedWorkspace
-from pledger.i18n import say, translated
+from pledger.i18n import say, translated, translated_under
 from pledger.protocol.messages import ProblemAnswer, Unreachable
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ErrorMessage:
-    """An error for a page: a text and advice."""
-
-    text: str
-    todo: str = ""
-    problems: tuple[CellProblem, ...] = ()
-    """The errors in a list, each with row and column."""
-    is_damage: bool = False
-    """Whether the workspace is damaged, so that the page offers to restore a backup."""
 
 
 def describe_error(error: BaseException) -> ErrorMessage:
@@ -41,10 +28,24 @@ def describe_error(error: BaseException) -> ErrorMessage:
         text = translated(advice_for_code("author.late").page_text)
         return ErrorMessage(text=text, todo=say("Ask the registrar to renew your rights."))
     text = translated(advice.page_text) or text_of(error)
-    return ErrorMessage(text=text, todo=todo, problems=tuple(map(worded, problems)))
+    return ErrorMessage(text=text, todo=todo, problems=tuple(map(for_page, problems)))
 
 
-def page_about(error: BaseException, **values: Any) -> Page:
-    """Return the error page for an exception, with HTTP status 503 if the node caused it, else 422."""
+def for_page(problem: CellProblem) -> CellProblem:
+    """Return a copy of a problem with its text for a page. The node's reasons lose the code of their rule."""
+    reason = translated(advice_for_code(problem.code).page_text)
+    if reason or problem.pseudonym:
+        return replace(problem, text=reason or translated_under(problem.code, problem.text))
+    return worded(problem)
+
+
+def page_about(error: BaseException) -> BackToForm:
+    """Return to the form after an exception, with HTTP status 503 if the node caused it, else 422."""
     status = 503 if isinstance(error, ProblemAnswer | Unreachable) else 422
-    return page("error.html", error=describe_error(error), **values, status=status)
+    return BackToForm(error=describe_error(error), status=status)
+
+
+def refuse(text: str, *more: str) -> BackToForm:
+    """Return to the form with the reasons why nothing was done."""
+    problems = tuple(CellProblem(file="", text=reason) for reason in more)
+    return BackToForm(error=ErrorMessage(text=text, problems=problems), status=422)

@@ -13,6 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
 from cli.office.web.answers import Answer, GoTo
+from cli.office.web.errors import page_about
 from cli.wording.news import news_text
 from ledger.log.layout import Progress
 from pledger.news import News
@@ -64,6 +65,13 @@ class Work:
         yield step
 
 
+def _answer_of(do: Callable[[Work], Answer], work: Work) -> Answer:
+    try:
+        return do(work)
+    except Exception as error:  # any error: the page describes it, and the user can go on
+        return page_about(error)
+
+
 class Worker:
     """Runs background jobs in one thread, one after the other."""
 
@@ -95,7 +103,7 @@ class Worker:
         work = self.all[self._count] = Work(number=self._count, title=title)
         for old in [finished for finished in list(self.all.values()) if not finished.is_running][:-KEPT]:
             self.all.pop(old.number, None)
-        work.result = self._pool.submit(contextvars.copy_context().run, do, work)
+        work.result = self._pool.submit(contextvars.copy_context().run, _answer_of, do, work)
         return work
 
     def forget_pages(self) -> None:
@@ -103,7 +111,7 @@ class Worker:
         for work in list(self.all.values()):
             if work.is_running or work.result.cancelled():
                 continue
-            if work.result.exception() or not isinstance(work.result.result(), GoTo):
+            if not isinstance(work.result.result(), GoTo):
                 self.all.pop(work.number, None)
 
     def begin_silent(self, do: Callable[[Work], None]) -> None:

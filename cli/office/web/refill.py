@@ -1,4 +1,4 @@
-"""Fills in a form again with the values that were typed before the office was locked.
+"""Fills in a form again with the values that were typed before a refusal or a lock.
 
 Hidden fields, passphrases and files stay as they are on the page, so that the page shows everything that its
 button will do.
@@ -9,7 +9,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from cli.office.web.answers import PageRequest
+import msgspec
+
+from cli.office.web.answers import FIELD, FilledForm, PageRequest
 
 if TYPE_CHECKING:
     from lxml.html import HtmlElement
@@ -18,6 +20,23 @@ _KEPT = ("hidden", "password", "file")
 """Input types that are not refilled."""
 _NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Characters that lxml refuses. A text that is pasted from a word processor may contain them."""
+
+
+def filled_form(request: PageRequest, page: str, action: str, *, keeps_scan: bool) -> FilledForm:
+    """Return the form to which a refusal of ``request`` leads.
+
+    A preview sends back the form that it came from, because the office drops previews after an erasure.
+    """
+    if carried := request.texts("filled"):
+        return msgspec.json.decode(carried[0], type=FilledForm)
+    fields = {name: texts for name, texts in request.fields.items() if name not in ("number", "passphrase")}
+    files = []
+    for name, file in request.files.items():
+        if keeps_scan and name.startswith(FIELD):
+            fields[name] = [file.sha256.hex()]
+        else:
+            files.append(file.name)
+    return FilledForm(page, action, fields, files)
 
 
 def refill(page: str, action: str, typed: PageRequest) -> str:

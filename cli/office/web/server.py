@@ -2,7 +2,7 @@
 
 Pages are made in a separate thread, sequentially, so that a slow disk does not stop the progress bar.
 
-After a lock, the server fills in a form again with the values that were typed before.
+After a refusal or a lock, the server shows the form again with the values that were typed (`BackToForm`).
 """
 
 from __future__ import annotations
@@ -25,9 +25,12 @@ from aiohttp import BodyPartReader, web
 from cli.office.web.access import COOKIE, HOST, AccessGuard, ShownForm
 from cli.office.web.answers import (
     ENDED,
+    FILLED,
     LOCKED,
     Answer,
+    BackToForm,
     Download,
+    FilledForm,
     GoTo,
     Message,
     Page,
@@ -37,7 +40,7 @@ from cli.office.web.answers import (
     page,
 )
 from cli.office.web.errors import page_about
-from cli.office.web.refill import refill
+from cli.office.web.refill import filled_form, refill
 from cli.office.web.render import draw
 from cli.office.web.routes import Route
 from cli.office.web.sender import OutboxSender
@@ -51,6 +54,8 @@ SWEEP_S = 5.0
 """Seconds between two checks whether the office has to be locked, and whether entries have to be sent."""
 FORM_BYTES_MAX = 16 * 1024 * 1024
 """Largest form without files. A checkbox for each row of the longest list takes 2 MB."""
+FORMS_KEPT = 64
+"""Maximum number of filled forms that wait to be shown again. At a lock, each open tab may send a form."""
 SCRIPT = Path(__file__).parent.with_name("static") / "office.js"
 SAFETY = {
     "Content-Security-Policy": f"default-src 'none'; style-src 'self' '{source_hash(style_sheet())}'; "
@@ -185,13 +190,7 @@ class Server:
         if not route.path.endswith("{number}"):  # requests for progress come from a script, not from a person
             self.office.note_use()
         if route.method == "GET":
-            path = http_request.path_qs.removeprefix(self._full_path(""))
-            again = self.guard.forms.get(http_request.query.get("again", ""))
-            message = self.office.kept(http_request.query.get("message", ""), Message)
-            answer = await self._run_route(route, replace(request, message=message))
-            if message and isinstance(answer, Page) and self.office.is_open:
-                answer = replace(answer, values={"message": message, **answer.values})
-            return self._response(answer, path, again)
+            return await self._show(route, request, http_request)
         form = self.guard.forms.get(request.text("number"))
         if form is None or self._full_path(form.action) != http_request.path:
             return self._render(page("too_old.html", status=409))
@@ -199,6 +198,27 @@ class Server:
         return self._response(
             await self._run_form(route, form, request, only_keep="keep" in http_request.query), form.page
         )
+
+    async def _show(
+        self, route: Route, request: PageRequest, http_request: web.Request
+    ) -> web.StreamResponse:
+        """Show a page, with the message or the filled form that its address names."""
+        path = http_request.path_qs.removeprefix(self._full_path(""))
+        name = http_request.query.get("again", "")
+        again = self.office.kept(name, BackToForm)
+        message = self.office.kept(http_request.query.get("message", ""), Message)
+        if again and again.form and route.fills_form and path.startswith(f"{again.form.action}?"):
+            fields = {**again.form.fields, **request.fields, "change": ["1"]}
+            request = PageRequest(fields=fields, problems=again.error.problems if again.error else ())
+            again = replace(again, form=again.form._replace(action=""))  # leaves nothing for `refill`
+        answer = await self._run_route(route, replace(request, message=message))
+        if message and isinstance(answer, Page) and self.office.is_open:
+            answer = replace(answer, values={"message": message, **answer.values})
+        if again and isinstance(answer, GoTo) and not answer.message:
+            answer = GoTo(f"{answer.path}?again={name}")
+        if isinstance(answer, Page) and answer.status == 404:
+            self.office.forget(name)  # an old tab may have sent the text of an erased record
+        return self._response(answer, path, again)
 
     async def _run_form(
         self, route: Route, form: ShownForm, request: PageRequest, *, only_keep: bool
@@ -213,21 +233,24 @@ class Server:
         digest = hash((str(request.fields), str(request.files), route.is_free and office.lock_count))
         if form.said != digest:
             form.said, form.answer = digest, None
-        if form.answer is None and not only_keep and self._is_form_valid(route, form):
+        may_run = not only_keep and self._is_form_valid(route, form)
+        path = form.action if route.fills_form else form.page.partition("?")[0]
+        filled = filled_form(request, path, form.action, keeps_scan=may_run and route.fills_form)
+        if form.answer is None and may_run:
             form.answer = asyncio.get_running_loop().create_future()
-            form.answer.set_result(await self._run_route(route, request))
+            form.answer.set_result(await self._run_route(route, request, None if route.is_free else filled))
         answer = await form.answer if form.answer else None
         if isinstance(answer, GoTo):
-            again = self.guard.forms.get(form.page.partition("?again=")[2])
-            if again and again.action == form.action:
-                again.typed = None  # the form was handled, so Back must not show the typed values again
+            name = form.page.partition("?again=")[2]
+            again = office.kept(name, BackToForm)
+            if again and again.form and again.form.action == form.action:
+                office.forget(name)  # the form was handled, so Back must not show the typed values again
             return answer
         form.answer = None  # nothing was done, so the form can be changed and sent again
         if answer is None or not self._is_form_valid(route, form):
-            names = {name: Upload(name=file.name) for name, file in request.files.items()}
-            form.typed = replace(request, files=names)  # with the names of files, but without their content
-            return GoTo(f"{form.page.partition('?')[0]}?again={request.text('number')}")
-        if isinstance(answer, Page) and answer is not ENDED:
+            return BackToForm(form=filled, was_locked=True)
+        is_error_page = isinstance(answer, BackToForm) and answer.form is None
+        if is_error_page or (isinstance(answer, Page) and answer is not ENDED):
             # Redirect: a browser stores the values of a form, also a passphrase, with a page that answers it.
             is_free = route.is_free and not office.is_open
             shown = Route(path="after", screen=lambda *_: answer, is_free=is_free, needs_node=False)
@@ -238,7 +261,9 @@ class Server:
         """Return whether a form may be run: it needs no passphrase, or was shown since the last unlocking."""
         return route.is_free or (self.office.is_open and form.lock_count == self.office.lock_count)
 
-    async def _run_route(self, route: Route, request: PageRequest) -> Answer:
+    async def _run_route(
+        self, route: Route, request: PageRequest, filled: FilledForm | None = None
+    ) -> Answer:
         """Call the route's page function, or return the set-up or passphrase page if that must come first."""
         office = self.office
         lock_count, first = office.lock_count, office.first_step
@@ -252,16 +277,22 @@ class Server:
         if route.is_quick:
             return route.run(office, request)
         context, loop = contextvars.copy_context(), asyncio.get_running_loop()
+        context.run(FILLED.set, filled)
         answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route, office, request)
         is_late = not route.is_free and office.lock_count != lock_count  # locked while the page was made
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
-    def _response(self, answer: Answer, path: str, again: ShownForm | None = None) -> web.StreamResponse:
+    def _response(self, answer: Answer, path: str, again: BackToForm | None = None) -> web.StreamResponse:
         """Turn the answer of a page function (page, redirect, download or picture) into an HTTP response."""
         match answer:
             case GoTo(path, message):
                 query = f"?message={self.office.keep(message)}" if message else ""
                 return web.Response(status=303, headers={"Location": self._full_path(path) + query})
+            case BackToForm(form=FilledForm(page=form_page)):
+                name = self.office.keep(answer, at_most=FORMS_KEPT)
+                return self._response(GoTo(f"{form_page}?again={name}"), path)
+            case BackToForm(error=error, remarks=remarks, status=status):
+                return self._render(page("error.html", error=error, remarks=remarks, status=status), path)
             case Download(name=name, data=data, content_type=content_type):
                 saved = {"Content-Disposition": f"attachment; filename*=UTF-8''{quote(name)}"}
                 return web.Response(body=data, content_type=content_type, headers=saved)
@@ -270,13 +301,12 @@ class Server:
             case Page():
                 return self._render(answer, path, again)
 
-    def _render(self, page: Page, path: str = "classes", again: ShownForm | None = None) -> web.Response:
-        """Render a page as an HTTP response. ``again`` is a form from before a lock, to be refilled."""
-        typed = again.typed if again else None
+    def _render(self, page: Page, path: str = "classes", again: BackToForm | None = None) -> web.Response:
+        """Render a page as an HTTP response. ``again`` has a form to be refilled."""
         shared: Mapping[str, Any] = {
             "at": self._full_path,
             "number": partial(self.guard.number, path, self.office.lock_count),
-            "again": typed,
+            "again": again,
             "office": self.office,
             "running": self.office.worker.running,
             "has_ended": page is ENDED,
@@ -288,9 +318,11 @@ class Server:
         }
         use_wording(WORDING[self.office.sort])
         text = draw(page.template, {**shared, **page.values})
-        if again and typed:
-            text = refill(text, self._full_path(again.action), typed)
-        answer = web.Response(text=text, status=page.status, content_type="text/html")
+        status = page.status
+        if again and again.form:
+            text = refill(text, self._full_path(again.form.action), PageRequest(fields=again.form.fields))
+            status = max(status, again.status)
+        answer = web.Response(text=text, status=status, content_type="text/html")
         self._set_cookie(answer, DRAWN, secrets.token_urlsafe(8))
         return answer
 

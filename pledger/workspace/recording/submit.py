@@ -198,8 +198,12 @@ def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem
     if problem is None:
         return []
     violations = problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),)
+    pseudonyms = {record.hash: record.pseudonym for record in stored.records}
     return [
-        _violation_problem(violation, stored, drafts)
+        replace(
+            _violation_problem(violation, stored, drafts),
+            pseudonym=pseudonyms.get(violation.record or b"", b""),
+        )
         for violation in violations
         if not is_repetition(violation)
     ]

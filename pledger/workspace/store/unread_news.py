@@ -17,6 +17,7 @@ from pledger.workspace.store.register import Register
 ARISES_ONCE: frozenset[NewsCode] = frozenset(
     {
         "colleagues.second_greeting",
+        "desk.closed",
         "entry.dropped",
         "entry.recorded",
         "entry.refused",
@@ -28,6 +29,8 @@ ARISES_ONCE: frozenset[NewsCode] = frozenset(
         "erasure.taken_back",
         "family.declined",
         "family.disputed",
+        "key.ended",
+        "key.scans_missing",
         "log.new_era",
         "node.moved",
         "node.restored",
@@ -37,6 +40,8 @@ ARISES_ONCE: frozenset[NewsCode] = frozenset(
         "receipt.moved",
         "receipt.refused",
         "receipt.sent_again",
+        "record.changed",
+        "record.refused",
         "recovery.unproven",
     }
 )

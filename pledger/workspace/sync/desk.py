@@ -12,6 +12,7 @@ from typing import Literal
 
 from ledger import codec
 from pledger.errors import Usage
+from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.proposal import DeskReport
 from pledger.protocol.signed_request import ask_staff
@@ -55,9 +56,11 @@ def fetch_desk(session: Session, *, is_chosen: bool = False) -> DeskReport | Non
     if not report.desk:
         if before.state == "own" and before.loss != report.loss:
             return set_desk(session, is_open=True)
+        if before.state in ("own", "colleague") and before.loss == report.loss:
+            session.screen.tell(News(code="desk.closed"))
         desk = Desk(state="closed")
     elif report.desk != session.signer.public_key:
-        desk = Desk(state="colleague", count=report.count)
+        desk = Desk(state="colleague", count=report.count, loss=report.loss)
     elif is_chosen or before.state == "own":
         desk = Desk(state="own", count=report.count, loss=report.loss)
     else:

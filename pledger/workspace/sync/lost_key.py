@@ -1,8 +1,9 @@
-"""Finds the entries of a lost staff key in the agency's public log."""
+"""Finds the entries of a lost staff key in the agency's public log, and says what was lost with it."""
 
 from __future__ import annotations
 
 import datetime
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -14,8 +15,19 @@ from ledger.origin import Place
 from ledger.verify.rosters import read_checked_rosters
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
-from pledger.workspace.store.folder import Target
+from pledger.news import News
+from pledger.protocol.signed_request import StaffKey
+from pledger.workspace.store import scans
+from pledger.workspace.store.encrypted import SealedValue
+from pledger.workspace.store.folder import Target, keys_put_aside
+from pledger.workspace.store.missing import MISSING
+from pledger.workspace.sync.desk import DESK
+from pledger.workspace.sync.family_news import news_about
 from pledger.workspace.sync.public_log import read_log
+from pledger.workspace.sync.session import Session
+
+_REPORTED = SealedValue("ended_keys", frozenset[str])
+"""The first 16 hex digits of each key that `report_ended_keys` has reported."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,3 +57,39 @@ def find_suspect_entries(
                     start = start or place
                     count += leaf.header.author == key
     return SuspectEntries(start=start or end, count=count)
+
+
+def report_ended_keys(session: Session, keys: Sequence[StaffKey]) -> None:
+    """Once the records are here, tell the user what did not come back from a key that is out of use.
+
+    Such a key was put aside on this computer, or has enrolled pupils and is not among the school's ``keys``.
+    """
+    if not (keys and session.register.pupils) or MISSING.read(session.store).waiting:
+        return
+    index = session.outbox.index
+    clerks = {entry.summary.author for entry in index.summaries(index.entry_ids("enrolment"))}
+    ended = {key.hex()[:16] for key in clerks - {granted.key for granted in keys}}
+    reported = _REPORTED.read(session.store)
+    ended = (ended | keys_put_aside(session.workspace.home)) - reported
+    if not ended:
+        return
+    news = [News(code="key.ended")]
+    if pseudonyms := _with_missing_scans(session, ended):
+        news.append(news_about("key.scans_missing", [*map(session.register.with_pupil, pseudonyms)]))
+    if DESK.read(session.store).state == "closed":
+        news.append(News(code="desk.closed"))
+    session.screen.tell(*news)
+    _REPORTED.write(session.store, reported | ended)
+
+
+def _with_missing_scans(session: Session, keys: set[str]) -> set[bytes]:
+    """Return the pupils for whom one of the ``keys`` has attached a scan that this computer lacks."""
+    entries = session.outbox.index.summaries()
+    signed = {entry.entry_id for entry in entries if entry.summary.author.hex()[:16] in keys}
+    kinds = [name for name, kind in session.record_schema.kinds.items() if scans.FIELD in kind.fields]
+    history = session.history()
+    held = history.of_pupils(session.register.all_pseudonyms(), kinds=kinds)
+    live = filter(None, (history.newest(found.record) for found in held if found.entry_id in signed))
+    return {
+        record.pseudonym for record in live if scans.scan_of(record) and not session.outbox.scans.of(record)
+    }
