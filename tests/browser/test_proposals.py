@@ -296,6 +296,17 @@ def test_nothing_of_an_erased_diploma_is_left_anywhere(
     assert TITLE not in phone.text and phone.complaints(but=["400", "401", "403"]) == []
 
 
+def test_nobody_is_told_to_send_again_while_the_school_takes_no_proposals(family: Family) -> None:
+    family.open()
+    family.fill_in()
+    family.send()
+    with at_work(family.clerk) as session:
+        set_desk(session, is_open=False)
+    family.open()
+    family.phone.press_row(TITLE, TITLE)
+    assert "Not received" in family.phone.text and "send it again" not in family.phone.text.lower()
+
+
 def test_a_proposal_that_waits_while_the_node_is_restored_is_sent_again(family: Family, nodes: Nodes) -> None:
     phone, clerk = family.phone, family.clerk
     family.open()

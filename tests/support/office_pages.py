@@ -54,3 +54,12 @@ def award(office: OfficeClient, name: str = TIHON, **other: str) -> str:
     new_record(office, name, "contest_award")
     fill_in(office, AWARD | other)
     return office.press("Sign")
+
+
+def check_column(office: OfficeClient, marks: dict[str, str]) -> str:
+    """Type marks in algebra by the pupils' names, and return the page that asks for the signature."""
+    open_class(office)
+    office.press("Type marks", subject="Алгебра", term="q1")
+    for name, mark in marks.items():
+        office.fill(name, mark)
+    return office.press("Check it", scale="ru5")

@@ -13,7 +13,7 @@ from tests.support.agencies import Nodes, found_agencies, mark
 from tests.support.clerks import Clerk, awards, enrolled_at, live_records
 from tests.support.live_objects import holders_of
 from tests.support.office_client import _read_page, unlocked_office
-from tests.support.office_pages import open_pupil
+from tests.support.office_pages import fill_in, open_pupil, say_what_is_wrong
 from tests.support.programs import program_of
 from tests.support.pupil_changes import at_work
 from tests.support.region import Region, answered
@@ -92,6 +92,24 @@ def test_an_office_forgets_what_a_command_has_erased(clerk: Clerk) -> None:
         erase_award(clerk)
         office.get("classes")
         _read_page.cache_clear()  # the test's browser
+        assert holders_of(*canary) == []
+
+
+def test_a_refused_form_does_not_bring_back_an_erased_record(clerk: Clerk) -> None:
+    canary = b"Form", b"canary"
+    clerk.ask("import", clerk.file("awards.csv", award_list(canary).decode()), "--yes")
+    with unlocked_office(clerk.home) as office:
+        open_pupil(office, "Сказкина Алёна")
+        say_what_is_wrong(office, "canary", "fields")
+        fill_in(office, {"result": "Bronze"})
+        preview = office.html, office.url
+        erase_award(clerk)
+        office.get("classes")
+        office.html, office.url = preview
+        del preview
+        assert "out of date" in office.press("Sign") and "canary" not in office.html
+        office.get("classes")
+        _read_page.cache_clear()
         assert holders_of(*canary) == []
 
 

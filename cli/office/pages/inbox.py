@@ -3,16 +3,30 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import NamedTuple
 
 from cli.office.pages.pupils import achievement_kinds
-from cli.office.pages.signing import SigningTexts, after_signing, propose_draft
+from cli.office.pages.signing import OUT_OF_DATE, SigningTexts, after_signing, propose_draft
 from cli.office.parts.fields import fields_of, filled, line_about, other_faults, typed_in
-from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, Picture, page, path_of
+from cli.office.web.answers import (
+    FILLED,
+    Answer,
+    GoTo,
+    Message,
+    Page,
+    PageRequest,
+    Picture,
+    in_address,
+    page,
+    path_of,
+)
+from cli.office.web.errors import refuse
 from cli.office.web.render import day
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
+from ledger import codec
 from ledger.records.requests import slip_number
 from pledger.drafts.rows import SCHOOL_FIELDS
 from pledger.errors import ListRefused, Usage
@@ -20,7 +34,6 @@ from pledger.i18n import say
 from pledger.protocol.proposal import KINDS, REASONS
 from pledger.spoken import spoken
 from pledger.workspace.families.proposals import (
-    Inbox,
     ReceivedProposal,
     decline,
     draft_proposal,
@@ -39,15 +52,30 @@ routes = Routes()
 PAGE = "inbox"
 
 
+class ShownInbox(NamedTuple):
+    """The inbox as it was fetched last."""
+
+    proposals: Mapping[str, ReceivedProposal]
+    """By an address that changes if the node swaps the pupil or the photo."""
+    muted: Sequence[tuple[bytes, str]]
+
+
+def _fetch(office: Office, session: Session) -> ShownInbox:
+    inbox = fetch_inbox(session)
+    proposals = {in_address(codec.dump(received.sent)): received for received in inbox.proposals}
+    shown = ShownInbox(proposals, inbox.muted)
+    office.keep(shown, PAGE)  # replaces the last inbox: an old tab must not show an erased photo
+    return shown
+
+
 @routes.get(PAGE)
 def show_inbox(office: Office, request: PageRequest) -> Job:
     """Fetch and list the pending proposals: achievements that families ask the school to record."""
     session = yield say("Contacting the server")
-    inbox = fetch_inbox(session)
+    inbox = _fetch(office, session)
     muted = [(session.register.with_pupil(pupil), slip, slip_number(slip)) for pupil, slip in inbox.muted]
     return page(
         "inbox.html",
-        path=f"{PAGE}/{office.keep(inbox, at_most=1)}",  # an old tab must not show an erased photo
         proposals=inbox.proposals,
         desk=DESK.read(session.store),
         muted=muted,
@@ -66,23 +94,29 @@ def _typed_day(text: str) -> str:
 
 
 def _proposal_in(office: Office, request: PageRequest) -> ReceivedProposal | Answer:
-    """Find the family's proposal that the URL names, among those already fetched from the node."""
-    inbox = office.kept(request.text("inbox"), Inbox) or Inbox()
-    by_place = {str(place): received for place, received in enumerate(inbox.proposals)}
-    return by_place.get(request.text("place")) or page("too_old.html", status=409)
+    """Find the proposal that the URL names. If an erasure has dropped the inbox, fetch it again."""
+
+    def reopen(session: Session) -> Answer:
+        _fetch(office, session)
+        return refuse(say(OUT_OF_DATE)) if FILLED.get() else GoTo(_path_in(request))
+
+    inbox = office.kept(PAGE, ShownInbox)
+    if inbox is None:
+        return office.begin(say("Contacting the server"), reopen)
+    return inbox.proposals.get(request.text("proposal")) or page("too_old.html", status=409)
 
 
 def _path_in(request: PageRequest) -> str:
-    return f"{PAGE}/{request.text('inbox')}/{request.text('place')}"
+    return f"{PAGE}/{request.text('proposal')}"
 
 
-@routes.get(PAGE + "/{inbox}/{place}/photo", _proposal_in)
+@routes.get(PAGE + "/{proposal}/photo", _proposal_in)
 def show_photo(office: Office, request: PageRequest, received: ReceivedProposal) -> Answer:
     """Serve the photo that a family sent with a proposed achievement."""
     return Picture(data=received.photo, content_type="image/jpeg")
 
 
-@routes.form(PAGE + "/{inbox}/{place}", _proposal_in, fills_form=True)
+@routes.form(PAGE + "/{proposal}", _proposal_in, fills_form=True)
 def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Show an achievement that a family proposed in a form. Once the clerk has confirmed seeing the original
     document, show the record for signing."""
@@ -175,7 +209,7 @@ def _sign(
     return GoTo(path_of(pupil), Message(text, "wait"))
 
 
-@routes.post(PAGE + "/{inbox}/{place}/recorded", _proposal_in)
+@routes.post(PAGE + "/{proposal}/recorded", _proposal_in)
 def answer_recorded(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Notify the family that their proposal is recorded, if it was signed earlier but not answered."""
     session = yield say("Contacting the server")
@@ -183,7 +217,7 @@ def answer_recorded(office: Office, request: PageRequest, received: ReceivedProp
     return GoTo(PAGE, Message(say("Recorded. The family will see the achievement on their page.")))
 
 
-@routes.post(PAGE + "/{inbox}/{place}/decline", _proposal_in)
+@routes.post(PAGE + "/{proposal}/decline", _proposal_in)
 def decline_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Decline to record an achievement that a family proposed, and send the family the chosen reason."""
     reason = next((reason for reason in REASONS if reason == request.text("why")), None)
@@ -194,7 +228,7 @@ def decline_proposal(office: Office, request: PageRequest, received: ReceivedPro
     return GoTo(PAGE, Message(say("Declined. The family will see the reason on their page.")))
 
 
-@routes.post(PAGE + "/{inbox}/{place}/mute", _proposal_in)
+@routes.post(PAGE + "/{proposal}/mute", _proposal_in)
 def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
     """Block further proposals of achievements from the family's slip that sent this proposal."""
     session = yield say("Contacting the server")
@@ -207,13 +241,14 @@ def mute_slip(office: Office, request: PageRequest, received: ReceivedProposal) 
     )
 
 
-@routes.post("unmute/{inbox}")
+@routes.post("unmute")
 def unmute_slip(office: Office, request: PageRequest) -> Job:
     """Let a family's blocked slip propose achievements again."""
-    inbox, slip = office.kept(request.text("inbox"), Inbox) or Inbox(), request.text("slip")
+    inbox = office.kept(PAGE, ShownInbox) or ShownInbox({}, ())
+    slip = request.text("slip")
     pseudonym = next((pupil for pupil, muted in inbox.muted if muted == slip), None)
     if pseudonym is None:
-        return page("too_old.html", status=409)
+        return GoTo(PAGE, Message(say(OUT_OF_DATE), "wait"))
     session = yield say("Contacting the server")
     set_muted(session, pseudonym, slip, is_muted=False)
     return GoTo(PAGE, Message(say("Proposals can be sent with this slip again.")))

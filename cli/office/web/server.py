@@ -216,7 +216,7 @@ class Server:
             answer = replace(answer, values={"message": message, **answer.values})
         if again and isinstance(answer, GoTo) and not answer.message:
             answer = GoTo(f"{answer.path}?again={name}")
-        if isinstance(answer, Page) and answer.status == 404:
+        if isinstance(answer, Page) and answer.status in (404, 409):
             self.office.forget(name)  # an old tab may have sent the text of an erased record
         return self._response(answer, path, again)
 

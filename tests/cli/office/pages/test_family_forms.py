@@ -71,11 +71,11 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> 
         office.press("Check it", wrong="pupil", other=chosen(office, "Придумов Елисей · 7b-01"))
         [number] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
     with unlocked_office(colleague.home) as office:
-        office.get("classes")
+        office.follow("Confirm a request")
         text = office.press("Show it", waiting=number)
         assert "Сказкина Алёна" in text and "entered for the wrong child: Final mark or exam result" in text
         assert "Confirmed." in office.press("Confirm")
-        office.get("classes")
+        office.follow("Confirm a request")
         assert "no request with this number is waiting" in office.press("Show it", waiting=number)
 
 
@@ -87,7 +87,7 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
         open_alena(office, "Slip")
         with monkeypatch.context() as patch:
             patch.setattr(slips, "make_slips", lambda *_, **__: 1 // 0)
-            assert "That did not work" in office.press("Next", happened="lost")
+            assert "An internal error" in office.press("Next", happened="lost")
         assert lost.ask("see") == {"ended": 1, "stolen": 0}
         open_alena(office, "Slip")
         office.press("Next", happened="lost")
@@ -131,7 +131,7 @@ def test_the_colleague_reads_for_whom_a_form_counts(clerk: Clerk) -> None:
         assert f"holder of slip {number}" in office.press("Check it", form, **wish, slip=number.upper())
         waiting = re.findall("number ([0-9a-f]+)", office.press("Sign"))[0]
     with unlocked_office(colleague.home) as office:
-        office.get("classes")
+        office.follow("Confirm a request")
         assert f"counts as a request from the holder of slip {number}" in office.press(
             "Show it", waiting=waiting
         )
@@ -149,7 +149,7 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
     with unlocked_office(colleague.home) as office:
-        office.get("classes")
+        office.follow("Confirm a request")
         text = office.press("Show it", waiting=waiting)
     assert f"request was made with slip {number_of(slip_key(lost.seed).public_key)}" in text
     assert "Do not show the records to anybody outside the school." in text
@@ -194,10 +194,12 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         office.press("Show what the family asked for")
         assert "The slip has been cancelled." in office.press("The slip was lost")
     with unlocked_office(colleague.home) as office:
-        office.get("classes")
+        office.follow("Confirm a request")
         text = office.press("Show it", waiting=slip)
         assert "Сказкина Алёна" in text and "a slip for the pupil, for viewing only" in text
         assert "Confirmed." in office.press("Confirm")
+        assert "Show it" not in office.buttons
+        office.follow("Confirm a request")
         office.press("Show it", waiting=wish)
         assert "not the scan that your colleague attached" in office.press(
             "Confirm", {"form": ("x.pdf", b"x")}

@@ -159,7 +159,6 @@ def test_the_clerk_edits_ticks_and_signs_and_the_family_sees_the_record(desk: De
     assert "Sign" not in office.buttons and scans_at(desk.clerk) == []
     fill_in(office, {"date": "2020-01-01"}, seen="1")
     assert "Sign" not in office.buttons
-    office.press("Change something")
     fill_in(office, {"date": CHESS["date"], "result": "Second place"}, kind="sport_award")
     assert "Sign" in office.buttons and states(desk.mother) == [("waiting", "")]
     assert "There are no pending proposals" in office.press("Sign")
@@ -231,7 +230,7 @@ def test_one_photo_is_not_recorded_for_two_children(desk: Desk) -> None:
     checked = desk.office.html, desk.office.url
     propose_with(desk.mother, photo=PHOTO)
     desk.office.get("inbox")
-    desk.office.get(desk.office.page.links["Show it"].split("/", 2)[2].removesuffix("0") + "1")
+    desk.office.get(re.findall(r'(inbox/\w+)"', desk.office.html)[-1])
     fill_in(desk.office, {}, seen="1")
     desk.office.press("Sign")
     desk.office.html, desk.office.url = checked

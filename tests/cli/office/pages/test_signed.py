@@ -201,7 +201,7 @@ def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office:
     marks.type("import", marks.file("right.csv", RESULTS.replace("q1", "q2")), "--yes")
     open_list(office, "clerk-marks.csv")
     text = office.press("Correct all 2 records", **{"field-term": "q2"})
-    assert "withdraw this list" in text and "(2 records)" in text
+    assert "withdraw this list" in text and "Небывалов Тихон: This has already been recorded" in text
     assert "Sign" not in office.buttons
     assert terms(marks) == [("q1", "4"), ("q1", "5"), ("q2", "4"), ("q2", "5")]
 
