@@ -100,9 +100,13 @@ def _proposal_in(office: Office, request: PageRequest) -> ReceivedProposal | Ans
         _fetch(office, session)
         return refuse(say(OUT_OF_DATE)) if FILLED.get() else GoTo(_path_in(request))
 
-    inbox = office.kept(PAGE, ShownInbox)
-    if inbox is None:
+    if office.kept(PAGE, ShownInbox) is None:
         return office.begin(say("Contacting the server"), reopen)
+    return _fetched_proposal_in(office, request)
+
+
+def _fetched_proposal_in(office: Office, request: PageRequest) -> ReceivedProposal | Answer:
+    inbox = office.kept(PAGE, ShownInbox) or ShownInbox({}, ())
     return inbox.proposals.get(request.text("proposal")) or page("too_old.html", status=409)
 
 
@@ -110,7 +114,7 @@ def _path_in(request: PageRequest) -> str:
     return f"{PAGE}/{request.text('proposal')}"
 
 
-@routes.get(PAGE + "/{proposal}/photo", _proposal_in)
+@routes.get(PAGE + "/{proposal}/photo", _fetched_proposal_in)
 def show_photo(office: Office, request: PageRequest, received: ReceivedProposal) -> Answer:
     """Serve the photo that a family sent with a proposed achievement."""
     return Picture(data=received.photo, content_type="image/jpeg")

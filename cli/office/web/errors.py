@@ -28,6 +28,8 @@ def describe_error(error: BaseException) -> ErrorMessage:
         text = translated(advice_for_code("author.late").page_text)
         return ErrorMessage(text=text, todo=say("Ask the registrar to renew your rights."))
     text = translated(advice.page_text) or text_of(error)
+    if isinstance(error, ProblemAnswer):
+        text = translated(advice_for_code(error.problem.code).page_text) or text
     return ErrorMessage(text=text, todo=todo, problems=tuple(map(for_page, problems)))
 
 

@@ -6,10 +6,9 @@ button will do.
 
 from __future__ import annotations
 
+import json
 import re
 from typing import TYPE_CHECKING
-
-import msgspec
 
 from cli.office.web.answers import FIELD, FilledForm, PageRequest
 
@@ -28,7 +27,7 @@ def filled_form(request: PageRequest, page: str, action: str, *, keeps_scan: boo
     A preview sends back the form that it came from, because the office drops previews after an erasure.
     """
     if carried := request.texts("filled"):
-        return msgspec.json.decode(carried[0], type=FilledForm)
+        return FilledForm(*json.loads(carried[0]))
     fields = {name: texts for name, texts in request.fields.items() if name not in ("number", "passphrase")}
     files = []
     for name, file in request.files.items():
