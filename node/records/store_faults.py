@@ -42,7 +42,8 @@ class StoreFaults:
         self._config = config
         self._stores = stores
         self._try_again = try_again
-        self._errors: dict[Action, LedgerError] = {}
+        self._errors: dict[Action, Obstacle] = {}
+        """The last failure of each action. An exception would keep records in memory."""
         self._ticks = 0
         self._logged_cause: str | None = None
         self.has_met_damage = False
@@ -50,7 +51,7 @@ class StoreFaults:
 
     def note_failure(self, action: Action, error: StoreError) -> None:
         """Remember that an append or a signed request has failed."""
-        self._errors[action] = error
+        self._errors[action] = self._obstacle_of(error)
         self.has_met_damage |= isinstance(error, Damaged)
         self._log()
 
@@ -68,7 +69,7 @@ class StoreFaults:
             self._check_disk(1)
         except StoreError as error:
             return self._obstacle_of(error)
-        return next(map(self._obstacle_of, self._errors.values()), None)
+        return next(iter(self._errors.values()), None)
 
     def _obstacle_of(self, error: LedgerError) -> Obstacle:
         return Obstacle("store", self._config.without_folders(error.args[0]))
@@ -87,7 +88,7 @@ class StoreFaults:
             lease.check_writable(self._stores.keys_database)
             self._try_again()
         except LedgerError as error:
-            self._errors = dict.fromkeys(self._errors, error)
+            self._errors = dict.fromkeys(self._errors, self._obstacle_of(error))
         else:
             self._errors.clear()
 

@@ -47,6 +47,24 @@ def test_a_node_forgets_text_and_data_key(tmp_path: Path) -> None:
         assert holders_of(*canary) == []
 
 
+def test_a_node_forgets_the_records_of_a_request_that_failed(tmp_path: Path) -> None:
+    """The error's traceback leads to the whole portfolio."""
+    agency = found_agencies(tmp_path)["district"]
+    region = Region(agency, agency.node())
+    canary = b"Fault", b"canary"
+    with closing(region.node):
+        region.add_schools(1)
+        [family] = region.enrol(1)
+        family.marks.append(mark(family.name, b"".join(canary).decode()))
+        region.take(region.entry(1, family.marks[-1]))
+        region.open_slip(family).see()
+        with region.node.stores.database.transaction():
+            region.node.stores.database.write("UPDATE visits SET sealed = ?", (bytes(100),))
+        assert family.parent.ask("see") == "node.store"
+        region.node.records.requests.access.erase([family.marks.pop().hash])
+        assert holders_of(*canary) == []
+
+
 def test_a_node_forgets_the_pseudonym_of_an_expired_portfolio(tmp_path: Path) -> None:
     agency = found_agencies(tmp_path)["district"]
     region = Region(agency, agency.node(), _pupils=iter([7_654_321]))
@@ -56,6 +74,7 @@ def test_a_node_forgets_the_pseudonym_of_an_expired_portfolio(tmp_path: Path) ->
         region.open_slip(family).see()
         answered(region.staff(1).ask("portfolio", pseudonym=family.pseudonym))
         region.next_hour()
+        answered(region.parent(family).ask("see", proofs=1))
         access = region.node.records.requests.access
         tag = access.data_keys.pseudonym_tag(family.pseudonym)
         Retention(access=access).destroy(access.bodies.records_under(tag))

@@ -41,7 +41,7 @@ class Inventories:
         self._system = system
         self._first = self._at = self._head()
         self._signed_roots: dict[bytes, bytes] = {}
-        """Pseudonym to the records root of the signed inventory, for the state ``_at`` of the log."""
+        """A pupil's tag to the records root of the signed inventory, for the state ``_at`` of the log."""
 
     def list_with_proofs(
         self, asked: Envelope, pseudonym: bytes, day: int, is_shown: Callable[[Record], bool]
@@ -81,7 +81,7 @@ class Inventories:
             request_id=asked.id,
             head=head,
         )
-        is_same = self._signed_roots.setdefault(pseudonym, inventory.records_root) == inventory.records_root
+        is_same = self._signed_roots.setdefault(tag, inventory.records_root) == inventory.records_root
         return [inventory.raw, inventory.signature] if is_same else []
 
     def proof_of(self, record: Record) -> bytes | None:
