@@ -130,8 +130,11 @@ upstream readers-{host}-{port} {{
 {servers}}}
 """
 _TO_READERS = """\
-    # The node gets every request that a reader passes on or fails to answer.
+    # The node gets the requests of staff, and all that a reader passes on or fails to answer.
     location = /v1/requests {{
+        if ($http_pledger_staff) {{
+            return 503;
+        }}
         proxy_pass http://readers-{host}-{port};
         proxy_set_header X-Forwarded-For $remote_addr;
         proxy_connect_timeout 2s;

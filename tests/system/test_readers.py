@@ -135,7 +135,7 @@ class Drill:
         if port != self.proxy:
             connect = http.client.HTTPConnection
         with closing(connect("127.0.0.1", port, timeout=timeout_s, source_address=source)) as connection:
-            connection.request("POST", request.path, request.body)
+            connection.request("POST", request.path, request.body, dict(request.headers))
             answer = connection.getresponse()
             if answer.status in (409, 429, 502, 503, 504):
                 raise ConnectionError(answer.status)
@@ -149,8 +149,9 @@ class Drill:
         return drive(ask(action, arguments, asker), partial(self.post, port, timeout_s))
 
     def change(self, by: Person, action: str, **arguments: Any) -> None:
-        """Make a request that a reader has to pass on. A frozen reader would hold it up for 20 seconds."""
-        self.ask(self.agency.port if self.frozen_port else self.proxy, by, action, **arguments)
+        """Make a request that only the node answers. A frozen reader would hold a family up for long."""
+        may_wait = self.frozen_port and isinstance(by, Parent)
+        self.ask(self.agency.port if may_wait else self.proxy, by, action, **arguments)
 
     def visit(self, port: int, family: Family, action: str, timeout_s: float = DEADLINE_S) -> bool:
         """Open a page or a link, and judge the answer; return whether there was an answer."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import ssl
 from collections import Counter
@@ -9,9 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from ledger.crypto import sealing_public_key
+from node.api.routes import too_many
 from node.web.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
+from pledger.protocol.signed_request import Asker, ask_staff
+from tests.support.family_client import ask_family
 from tests.support.http_servers import http_server
+from tests.support.memory_ledger import key, seed
 from tests.support.nginx import nginx
 
 ASKER = "127.0.0.7"
@@ -53,6 +59,36 @@ def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) 
         assert " 502 " in away.splitlines()[0] and "Access-Control-Allow-Origin: *" in away
     logs = "".join(path.read_text() for path in tmp_path.glob("*.log"))
     assert ASKER not in logs and "/family" not in logs and "/v1/requests" not in logs
+
+
+@pytest.mark.slow
+def test_staff_never_wait_for_a_reader(tmp_path: Path) -> None:
+    """A reader may be frozen or flooded. The node gets the same body, and the true address."""
+    asker = Asker(
+        signer=key("anybody"),
+        ledger_id=bytes(32),
+        agency="district",
+        sealing_key=sealing_public_key(seed("node")),
+        now_ms=0,
+        random=os.urandom,
+    )
+
+    async def flooded(request: Request) -> Response:
+        return too_many(1)
+
+    def post(request: Request) -> str:
+        headers = [f"{name}: {value}" for name, value in request.headers.items()]
+        head = ["POST /v1/requests HTTP/1.1", "X-Forwarded-For: 203.0.113.1", *headers]
+        return ask(port, "\r\n".join(head), request.body)
+
+    with (
+        http_server(_who, "127.0.0.1") as node_port,
+        http_server(flooded, "127.0.0.1") as reader_port,
+        nginx(tmp_path, node_port, [reader_port]) as port,
+    ):
+        assert " 429 " in post(next(ask_family("see", {}, asker)))
+        of_staff = next(ask_staff("end_slip", {}, asker))
+        assert post(of_staff).endswith(f"{ASKER} /v1/requests {len(of_staff.body)}")
 
 
 SHARED = ("/family", "/check", "/tweetnacl.js", "/v1/agencies", "/v1/status?cached")
