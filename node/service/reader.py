@@ -13,7 +13,7 @@ import os
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
 
@@ -32,7 +32,7 @@ from node.rate_limits import OverLimit
 from node.records.access.read import RecordAccess
 from node.records.actions import SignedAction
 from node.records.intake.record_contents import RecordContents
-from node.records.requests import ADD_NONCE, Answering, ChargeTo, RequestRouter
+from node.records.requests import Answering, ChargeTo, RequestRouter
 from node.records.store.access_log import ReaderJournal
 from node.records.store.datakeys import ReaderKeys
 from node.records.store.grant_index import GrantIndex
@@ -42,8 +42,8 @@ from node.records.store.wrapping_keys import WrappingKeys
 from node.service.folder import WRAPPING_KEYS_FILE
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import permit
-from node.store.connect import open_for_reader, open_read_only
-from node.store.database import Database, NeedsNode
+from node.store.connect import ReaderConnection, open_for_reader, open_read_only
+from node.store.database import NeedsNode
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore
 from node.turns import finish
@@ -176,6 +176,8 @@ class _Databases:
                 if not has_version(directory, node.rosters) or has_version(directory, node.rosters + 1):
                     raise NeedsNode(Sentence("the reader's folder has another roster version than the node"))
                 if node != self._node:
+                    if node.keys_lease != permit.lease_of(self.keys.database):
+                        raise NeedsNode(Sentence("the reader uses another key database than the node"))
                     self._router = _open_router(self._config, node, self._log, self.keys, self._keyring)
                     self._node = node
                 self._router.access.sequencer.follow()
@@ -187,7 +189,7 @@ class _Databases:
 
 
 def _open_router(
-    config: Config, node: permit.NodeState, database: Database, keys: ReaderKeys, keyring: Keyring
+    config: Config, node: permit.NodeState, database: ReaderConnection, keys: ReaderKeys, keyring: Keyring
 ) -> RequestRouter:
     """Connect the parts that read. The node has decided which era counts."""
     rosters, _ = load_rosters(config)
@@ -225,21 +227,30 @@ def _open_router(
         losses=Losses(database, keys),
         random=os.urandom,
         has_left=lambda: False,  # otherwise there is no permit
-        proposals_max=config.proposals_max,
+        proposals_max=node.proposals_max,
     )
     return _Router(
-        ledger_id=rosters[0].hash, access=access, inventories=_ABSENT, shares=_ABSENT, awards=_ABSENT
+        ledger_id=rosters[0].hash,
+        database=database,
+        access=access,
+        inventories=_ABSENT,
+        shares=_ABSENT,
+        awards=_ABSENT,
     )
 
 
+@dataclass(frozen=True, kw_only=True)
 class _Router(RequestRouter):
+    database: ReaderConnection
+
     def _route(self, action: SignedAction[Any], asked: Envelope, hour: int) -> Answering | None:
         if asked.name not in READING or asked.arguments.get("proofs"):
             raise NeedsNode
         return super()._route(action, asked, hour)
 
     def _spend_nonce(self, nonce: bytes, created_ms: int, now_ms: int) -> bool:
-        return self.access.database.write_shared(ADD_NONCE, (nonce, created_ms))
+        self.database.insert_last("nonce", spent=nonce, created_ms=created_ms)
+        return True
 
 
 class _Absent:

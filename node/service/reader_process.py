@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from functools import partial
 from typing import NoReturn
 
 from ledger.errors import LedgerError
@@ -26,6 +25,7 @@ from node.service.process import open_machine, stop_on_signals
 from node.service.reader import Reader
 from node.service.service import HOLD_S
 from node.store.database import NeedsNode
+from node.store.permit import LIFE_MS
 from node.turns import Turns
 from pledger.base.version import VERSION
 from pledger.protocol.environment import Environment
@@ -43,6 +43,12 @@ class _ReaderRoutes:
         self._name = NodeName(reader.config.agency, Rosters(reader.config).ledger_id)
         self._limits = Limits()
         self._turns = Turns(env)
+        self._looked_s = env.elapsed_s()
+
+    async def look(self) -> None:
+        """Call `Reader.look`, and note that the thread of the databases does not hang."""
+        await self._env.run_in_db_thread(self._reader.look, self._env.now_ms)
+        self._looked_s = self._env.elapsed_s()
 
     async def answer(self, request: Request) -> Response:
         try:
@@ -56,6 +62,8 @@ class _ReaderRoutes:
         if pause_s := self._limits.pause_s(request.address, None, len(request.body), now_s, is_known=False):
             return routes.too_many(pause_s)
         if (request.method, request.path) == ("POST", REQUESTS_PATH):
+            if now_s - self._looked_s > LIFE_MS / 1000:
+                raise NeedsNode  # a stuck queue would say 429, and the proxy would not ask the node
             return await self._turns.of_visitor(request.address)(self._answer_signed, request.body)
         if (request.method, request.path) == ("GET", operations.STATUS.path):
             return await self._env.run_in_db_thread(self._status)
@@ -95,12 +103,11 @@ def serve_reader(reader: Reader, port: int, on_ready: Callable[[str], None]) -> 
         stop = asyncio.Event()
         stop_on_signals(stop)
         async with open_machine(config, thread) as machine:
-            answer = _ReaderRoutes(reader, machine).answer
-            look = partial(machine.run_in_db_thread, reader.look, machine.now_ms)
-            await look()
-            application = make_application(answer, _pass_author_on, config.proxies)
+            served = _ReaderRoutes(reader, machine)
+            await served.look()
+            application = make_application(served.answer, _pass_author_on, config.proxies)
             runner = await start_server(application, listening)
-            looking = asyncio.create_task(every(HOLD_S, look, "reader.waits"))
+            looking = asyncio.create_task(every(HOLD_S, served.look, "reader.waits"))
             on_ready(url_of(listening))
             await stop.wait()
             await runner.cleanup()

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 ServerDatabase: TypeAlias = "PostgresDatabase"
 """The type of a database on a server, for modules that must not load its optional driver."""
+ReaderConnection: TypeAlias = "ReaderDatabase"
 
 
 def open_database(place: Path | str, schemas: Sequence[Schema]) -> Database:

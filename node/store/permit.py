@@ -10,6 +10,7 @@ from ledger import codec
 from ledger.codec import ListForm
 from ledger.origin import Origin, parse_origin
 from ledger.sentence import Sentence
+from node.store import lease
 from node.store.database import Database, NeedsNode
 from pledger.base.version import VERSION
 
@@ -24,10 +25,13 @@ class NodeState(ListForm, frozen=True, kw_only=True):
     process: str
     """Unlike the lease's token, this id never repeats after a restore."""
     token: int
+    keys_lease: str
     origin: str
     branches: int
     """Shows a new era also if it replaces a void era of the same name."""
     rosters: int
+    proposals_max: int
+    """The only setting that shows in an answer."""
 
 
 class Permit(ListForm, frozen=True):
@@ -41,6 +45,11 @@ def count_branches(database: Database, origin: Origin) -> int:
     """Count the branches in all eras of an agency's log. The number only grows."""
     query = "SELECT count(*) FROM branch WHERE origin LIKE ?"
     return int(database.value(query, (f"{origin.ledger}/{origin.agency}/%",)))
+
+
+def lease_of(database: Database) -> str:
+    """Describe a database's lease. It tells the node's database from a copy that the node has left."""
+    return f"{lease.newest(database)} {lease.holder(database)}"
 
 
 def give(database: Database, permit: Permit) -> None:

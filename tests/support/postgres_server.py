@@ -18,7 +18,6 @@ from pathlib import Path
 import pytest
 
 USER = "pledger"
-_SETTINGS = ("listen_addresses=", "max_connections=50")
 _FOR_TESTS = ("fsync=off", "shared_buffers=32MB")
 """Without fsync: what a killed server wrote is there, as the machine goes on."""
 START_S = 60
@@ -40,12 +39,16 @@ def find_programs() -> Path | None:
 class PostgresServer:
     """A server that a test can `kill` and `start`."""
 
-    def __init__(self, programs: Path, *, is_durable: bool = False) -> None:
-        """Start a new server: in memory, or with ``is_durable`` on the disk and with the usual settings."""
+    def __init__(self, programs: Path, *, is_durable: bool = False, host: str = "") -> None:
+        """Start a new server: in memory, or with ``is_durable`` on the disk and with the usual settings.
+
+        With ``host`` it also listens at this IP address.
+        """
         memory = Path("/dev/shm")
         parent = "/var/tmp" if is_durable else memory if memory.is_dir() else None
         self.folder = Path(tempfile.mkdtemp(prefix="pledger-pg-", dir=parent))
-        self._settings = _SETTINGS if is_durable else _SETTINGS + _FOR_TESTS
+        settings = (f"listen_addresses={host}", "max_connections=50")
+        self._settings = settings if is_durable else settings + _FOR_TESTS
         self.programs = programs
         self._user = None
         if os.getuid() == 0:  # as which it refuses to run
@@ -60,6 +63,10 @@ class PostgresServer:
     @property
     def _said(self) -> str:
         return (self.folder / "log").read_text()[-2000:]
+
+    def count_errors(self) -> int:
+        """Return the number of errors in the server's log."""
+        return (self.folder / "log").read_bytes().count(b"ERROR:")
 
     def start(self) -> None:
         """Start the server, and wait until the server answers."""

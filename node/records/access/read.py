@@ -92,6 +92,7 @@ class RecordAccess:
         self.follow_erasures()
         for names_of in (pseudonyms_of, aliases_of, names_of_act, hashes_of):
             self.journal.pending_under(names_of, "")
+        self.journal.tag_for_readers()
         self.journal.tag_erasures(self.held_or_pending)
 
     def follow_erasures(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
@@ -18,14 +19,17 @@ from ledger.errors import StoreError
 from ledger.governance.events import format_governance
 from ledger.origin import Place
 from node.admin.cards import CardChanges, next_card
+from node.admin.store_copy import copy_rows
 from node.directory.banned_keys import ban_keys
 from node.directory.opening_file import save_era_opening
+from node.directory.rosters import ROSTER_DIRECTORY
 from node.own_log.gate import Action, Cause
 from node.reconcile import repair
 from node.records.store.losses import Loss
 from node.service.folder import NODE_KEY_FILE
 from node.service.reader import FAILURES_MAX, Reader
-from node.store.connect import is_begun
+from node.service.upgrade import KEY_SCHEMAS
+from node.store.connect import is_begun, open_database, open_for_reader
 from node.store.permit import LIFE_MS
 from node.turns import finish
 from pledger.base.keyfile import COST_MIN, read_key_file, write_key_file
@@ -39,6 +43,7 @@ from tests.support.live_objects import holders_of
 from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.postgres_server import PostgresServer
 from tests.support.procedures import drive
+from tests.support.roster_versions import later_roster, sign
 from tests.support.school import ANNA, Parent, School, Staff, end_slip, key_record, new_school, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
 from tests.support.whole_requests import answer_request
@@ -141,6 +146,23 @@ def test_a_no_and_an_ended_slip_hold_at_once_and_after_the_hourly_entry(pair: Pa
     assert pair.ask()["ended"] and pair.ask("shown", link)["ended"]
 
 
+def test_rows_without_a_tag_cost_other_families_nothing_after_a_start(pair: Pair) -> None:
+    """Each visit would decrypt them all. A single row with a lost key would stop the readers for good."""
+    school = pair.school
+    link = show(school, pair.parent)
+    pair.parent.ask("restrict", scope="showing")
+    with school.node.stores.database.transaction():
+        school.node.stores.database.write("UPDATE access_journal SET about = NULL")
+    for is_key_lost in (True, False):
+        with school.node.stores.database.transaction():
+            school.node.stores.database.write("UPDATE access_journal SET data_key = -data_key")
+        school.restart()
+        pair.beat()
+        assert pair.ask() == pair.parent.see()
+        assert is_key_lost or pair.ask("shown", link)["ended"]
+        assert None not in school.node.stores.database.column("SELECT about FROM access_journal")
+
+
 def test_a_no_that_an_older_version_left_in_the_journal_holds(pair: Pair) -> None:
     link, database = show(pair.school, pair.parent), pair.school.node.stores.database
     pair.parent.ask("restrict", scope="showing")
@@ -192,7 +214,9 @@ def test_a_request_is_answered_once_by_all_processes_together(pair: Pair) -> Non
     assert finish(steps).status == 409 and inner == [200, 200]
 
 
-def test_a_visit_is_stored_before_the_answer_and_overwrites_no_other(pair: Pair) -> None:
+def test_a_visit_is_stored_before_the_answer_and_overwrites_no_other(
+    pair: Pair, postgres: PostgresServer
+) -> None:
     database, query = pair.school.node.stores.database, "SELECT sealed FROM visits"
     pair.add_mark()
     before, turn = database.value(query), database.value("SELECT turn FROM writer")
@@ -200,7 +224,9 @@ def test_a_visit_is_stored_before_the_answer_and_overwrites_no_other(pair: Pair)
     assert database.value("SELECT turn FROM writer") == turn, "a standby would take it for a heartbeat"
     pair.add_mark(8)
     nonces = database.value("SELECT count(*) FROM nonce")
+    errors = postgres.count_errors()
     assert pair.ask(meanwhile=pair.parent.see) == PASSED_ON
+    assert postgres.count_errors() == errors, "the server's log would tell when a family visited"
     assert database.value("SELECT count(*) FROM nonce") == nonces + 1, "the node would refuse the request"
 
 
@@ -352,3 +378,100 @@ def test_a_reader_forgets_the_text_of_records_each_second(pair: Pair) -> None:
     assert holders_of(*pieces)
     pair.look()
     assert not holders_of(*pieces)
+
+
+def test_a_link_counts_each_answer_once_in_a_race(pair: Pair) -> None:
+    link = show(pair.school, pair.parent)
+    assert pair.ask("shown", link, meanwhile=link.open)["records"]
+    body = next(ask_family("shown", {}, link.asker())).body
+
+    def answer_at_node(_: bytes) -> None:
+        assert answer_request(pair.school.node.records, body, NOW_MS).is_success
+
+    assert pair.reader.answer(body, NOW_MS, answer_at_node).status == PASSED_ON
+    assert pair.parent.see()["links"][0]["openings"] == 3
+
+
+def test_a_visit_leaves_no_row_if_the_slip_ends_meanwhile(pair: Pair) -> None:
+    pair.add_mark()
+    assert (
+        pair.ask(meanwhile=partial(end_slip, pair.school, key_record(pair.school, pair.parent))) == PASSED_ON
+    )
+    assert not pair.school.node.stores.database.rows("SELECT 1 FROM visits")
+
+
+def test_a_reader_answers_by_the_settings_of_the_node(pair: Pair) -> None:
+    assert Staff(pair.school.agency, pair.school.node).ask("desk", school="school-1", is_open=1) == {}
+    pair.school.agency.change_config("proposals_max = 10000", "proposals_max = 0")
+    pair.school.restart()
+    pair.beat()
+    assert pair.ask() == pair.parent.see() and pair.ask()["proposing"]["limit"] == "full"
+
+
+def test_a_reader_notices_that_the_node_has_another_key_database(
+    pair: Pair, postgres: PostgresServer
+) -> None:
+    """Nothing is erased in the old database any more, and it gets no new keys."""
+    old = pair.school.node.stores.keys_database
+    with open_database(postgres.new_database(), KEY_SCHEMAS) as new, new.transaction(), old.transaction():
+        copy_rows(old, new, lambda *_: None)
+    pair.school.agency.change_config(str(old.path), str(new.path))
+    pair.school.restart()
+    pair.beat()
+    assert pair.ask() == PASSED_ON and "key database" in str(pair.look())
+
+
+@pytest.mark.parametrize("name", ["database", "keys_database"])
+def test_nothing_is_shown_if_a_dump_is_restored_under_the_running_node(
+    pair: Pair, postgres: PostgresServer, name: str
+) -> None:
+    """Only the node's memory still has the family's no."""
+    link = show(pair.school, pair.parent)
+    stores = pair.school.node.stores
+    database = getattr(stores, name)
+    schema = database.value("SELECT current_schema()::text")
+    dump = subprocess.check_output([postgres.programs / "pg_dump", "-a", "-n", schema, database.path])
+    pair.parent.ask("restrict", scope="showing")
+    assert stores.renew_lease() and stores.renew_lease()
+    tables = ", ".join(["writer", "store_version", *database.tables()])
+    restore = f"TRUNCATE {tables};".encode() + dump
+    subprocess.check_output([postgres.programs / "psql", "-vON_ERROR_STOP=1", database.path], input=restore)
+    pair.now_ms += LIFE_MS
+    stores.renew_lease()
+    with pytest.raises(StoreError, match="replaced"):
+        pair.beat()
+    assert pair.ask("shown", link) == PASSED_ON and link.open() == "node.store"
+
+
+def test_a_reader_that_freezes_during_a_long_result_loses_its_locks(postgres: PostgresServer) -> None:
+    """Its session is not idle, so it would block an upgrade, and keep erased rows, for ever."""
+    host = f"127.83.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+    server = PostgresServer(postgres.programs, host=host)
+    try:
+        address = server.new_database().replace(str(server.folder), host)
+        with open_database(address, ()) as node, open_for_reader(address, ()) as reader:
+            reader._run(reader._snapshot)
+            reader.rows("SELECT 1 FROM store_version")
+            reader._connection.pgconn.send_query(b"SELECT repeat('x', 4000) FROM generate_series(1, 20000)")
+            with node.transaction():
+                node.write("SET lock_timeout = '30s'")
+                node.write("ALTER TABLE store_version ADD COLUMN upgraded INTEGER")
+    finally:
+        server.stop()
+
+
+def test_a_second_change_in_a_request_is_left_to_the_node(pair: Pair) -> None:
+    assert pair.reader._databases is not None
+    pair.add_mark()
+    change = partial(pair.reader._databases._log.write_shared, "UPDATE link SET openings = 0", ())
+    assert pair.ask(meanwhile=change) == PASSED_ON
+
+
+def test_a_reader_whose_folder_lacks_the_newest_roster_answers_nothing(pair: Pair) -> None:
+    agency = pair.school.agency
+    second = later_roster(agency.world, recovery_key=pair.school.node.rosters[0].recovery_key)
+    pair.school.node.replicas.add_roster((second.raw, sign(second, [agency.name])))
+    for path in (agency.directory / ROSTER_DIRECTORY).glob("2.*"):
+        path.unlink()
+    pair.beat()
+    assert pair.ask() == PASSED_ON and "roster" in str(pair.look())

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import signal
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -60,3 +63,28 @@ def test_from_the_refusal_on_sqlite_to_a_healthy_reader(
         assert "not a reader" in remedy.text
         remedy.quote("remove it .* from readers in node.toml")
         agency.change_config("readers = ", "# ")
+
+
+def test_a_reader_whose_database_hangs_passes_requests_on_at_once(
+    tmp_path: Path, nodes: Nodes, postgres: PostgresServer
+) -> None:
+    """Otherwise its queue fills up, and then it says 429 for ever, which nginx takes for an answer."""
+    agency = founded(tmp_path)["district"]
+    [port] = free_ports(1)
+    postgres.keep(agency.directory)
+
+    def is_passed_on() -> bool:
+        with closing(HTTPConnection("127.0.0.1", port, timeout=0.5)) as connection:
+            connection.request("POST", "/v1/requests", b"junk")
+            try:
+                return connection.getresponse().status == 503
+            except TimeoutError:
+                return False
+
+    agency.node().close()
+    nodes.start(agency, "--reader", str(port))
+    postgres.send_signal(signal.SIGSTOP)
+    try:
+        wait_for(is_passed_on, "503")
+    finally:
+        postgres.send_signal(signal.SIGCONT)
