@@ -34,7 +34,8 @@ def is_called(name: str, written: str) -> bool:
     """Return whether a name ``written`` beside a local id is consistent with that pupil's name. ``Сказкина
     А.`` is enough."""
     shorter, longer = sorted((words_of(name), words_of(written)), key=len)
-    return all(any(_words_match(word, longer_word) for longer_word in longer) for word in shorter)
+    rest = [word for word in longer if word not in shorter]  # a shared surname does not also match an initial
+    return all(word in longer or any(_words_match(word, other) for other in rest) for word in shorter)
 
 
 @erasable_cache(maxsize=8192)
@@ -198,6 +199,7 @@ _NAME_CHARS_MAX = 120
 _AROUND = re.compile(r"^\d+[.)]?\s+|\s*\([^)]*\)$")
 """What lists write before and after a name: ``12. Ким Юлия (8б)``."""
 _LEVEL = re.compile(r"\d+")
+_WORD_FOR_CLASS = re.compile(r"^(?:year|yr?|grade|class|класс) ?(?=\d)| кл(?:асс|\.)?$", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,26 +228,29 @@ class KnownPupil:
         return self.classes[-1][1] if self.classes else ""
 
     def was_in(self, class_name: str, year: str) -> bool:
-        """Return whether the pupil was in a class in a school year. The name ``8`` matches every class of
-        year 8.
+        """Return whether the pupil was in a class in a school year. ``8``, ``Year 8`` and ``б`` match 8б.
 
         For a year before the first known one, the class is inferred by counting back. Without a year, any
         class of the pupil matches.
         """
-        wanted = loose(class_name)
-        names = {loose(name) for _, name in self.classes}
+        names = [name for _, name in self.classes]
+        levels = {self.level}
         if year and names:
-            until_year = [name for known_year, name in self.classes if known_year <= year]
-            names = {loose(until_year[-1] if until_year else _class_before(*self.classes[0], year))}
-        if wanted == self.level != "" and (not year or year >= self.classes[-1][0]):
-            return True
-        if wanted.isdecimal():
-            return wanted in {level[0] for name in names if (level := _LEVEL.match(name))}
-        return wanted in names
+            years = [known for known, _ in self.classes]
+            nearest = max((known for known in years if known <= year), default=years[0])
+            names = [_class_before(known, name, year) for known, name in self.classes if known == nearest]
+            levels = {_class_before(years[-1], self.level, year)}
+        parts = {part for name in names if level_in(name) for part in re.findall(r"^\d+|\D.*", loose(name))}
+        wanted = loose(_WORD_FOR_CLASS.sub("", class_name))
+        return bool(class_name) and any(
+            loose(_WORD_FOR_CLASS.sub("", name)) == wanted for name in (*names, *levels, *parts) if name
+        )
 
 
 def _class_before(year: str, class_name: str, earlier: str) -> str:
     """Return the name of a class in an earlier school year: 8б of 2026 was 7б in 2025."""
+    if year <= earlier:
+        return class_name
     years = int(year[:4]) - int(earlier[:4])
     return _LEVEL.sub(lambda level: str(int(level[0]) - years), class_name, count=1)
 
@@ -259,13 +264,13 @@ def loose(class_name: str) -> str:
 
 
 _NUMBERED_CLASS = re.compile(
-    r'(?:класс )?0?(1[0-3]|[0-9])[ "«_-]*((?:[^\W\d_]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
+    r'(?:класс )?0?(1[0-3]|[0-9])[ "«_-]*((?:[^\W\d_]{1,2}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
 )
 """A year of study with the letters of a class: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``. Other names are free."""
 
 
 def level_in(class_name: str) -> str:
-    """Return the year of study in a class name such as ``7а``; "" for other names, such as "SS1A"."""
+    """Return the year of study in a class name such as ``7а``; "" for others, such as "SS1A" or "3 Oak"."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)
     return parts[1] if parts else ""
 
@@ -273,7 +278,7 @@ def level_in(class_name: str) -> str:
 def usual_spelling(class_name: str) -> str:
     """Normalise a class name: ``07-Б`` becomes ``7Б``. Names such as "SS1A" or "7 Oak" are unchanged."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)
-    return parts[1] + parts[2] if parts and len(parts[2].rstrip("0123456789")) <= 2 else class_name
+    return parts[1] + parts[2] if parts else class_name
 
 
 @dataclass

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
 from ledger.sentence import Sentence
 from pledger.imports.grid import Grid
-from pledger.imports.questions import NAME_FIELDS
+from pledger.imports.questions import NAME_FIELDS, SUBJECT, SchoolData
+from pledger.imports.words import plain, terms_in, years_in
 
 LEFT_OUT = Sentence("left out by you")
 HIDDEN = Sentence("hidden in the file")
@@ -22,12 +24,16 @@ class Column:
     place: int
     about: str
     """The name of the column in answers, such as ``1!C``. Tables with the same header share their answers."""
+    own: str
+    """The name of the column in answers about this table alone."""
     header: tuple[str, ...]
     """The texts of the header, from the top line down."""
     meaning: str = ""
     """One of `pledger.imports.questions.meanings_of`."""
     facts: Mapping[str, str] = field(default_factory=dict)
     """For a column of marks or results: subject, term and other fields of all its records."""
+    unshared: Sequence[str] = ()
+    """Fields that were given for this column of the first table, and must be given for this table too."""
     why: str = ""
     """Why the column cannot have a meaning."""
 
@@ -35,6 +41,22 @@ class Column:
     def title(self) -> str:
         """The header as a single text."""
         return " / ".join(self.header)
+
+
+def is_in_header(name: str, value: str, header: Sequence[str], school: SchoolData) -> bool:
+    """Return whether a header names a column's subject, term or other value."""
+    is_written = re.search(rf"(?<!\w){re.escape(plain(value))}(?!\w)", plain(" / ".join(header)))
+    return (name, value) in named_by(header, school) or (bool(is_written) and value != "year")
+
+
+def named_by(header: Sequence[str], school: SchoolData) -> Iterator[tuple[str, str]]:
+    """Yield the subject, term and school year that a column's header names."""
+    found = {
+        SUBJECT: set(map(school.subjects.find, header)) - {""},
+        "term": set[str]().union(*map(terms_in, (" ".join(header), *header))),
+        "school_year": years_in(" / ".join(header)),
+    }
+    return ((name, value) for name, values in found.items() if len(values) == 1 for value in values)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,6 +69,8 @@ class ColumnMapping:
     """The field that the headings between the pupils give, or ``pupil``; "" if they are ignored."""
     above: Mapping[int, str] = field(default_factory=dict)
     """Maps each row to the scope of the heading above it, such as ``1!12``."""
+    is_mixed: bool = False
+    """Whether the file lists mostly children who are not in the class register."""
 
     def having(self, *meanings: str) -> list[Column]:
         """Return the columns with any of ``meanings``."""

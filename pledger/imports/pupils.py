@@ -1,14 +1,18 @@
-"""Finds the pupil of each row in a table. If a row can mean several pupils, or none, a person decides."""
+"""Finds the pupil of each row in a table.
+
+A row belongs to a pupil only if every cell that identifies her agrees with the class register. If a row can
+mean several pupils, or none, a person decides.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
 from ledger.sentence import Sentence
-from pledger.drafts.names import KnownPupil, is_called, loose
+from pledger.drafts.names import KnownPupil, PupilFinder, is_called, level_in, loose
 from pledger.imports.grid import Grid
 from pledger.imports.questions import LATER, Form, SchoolData, UnsurePupil
 from pledger.imports.subjects import NOTHING
@@ -25,9 +29,44 @@ class Mention(NamedTuple):
 
     name: str
     local_id: str
-    class_name: str
+    second_number: str
+    classes: tuple[str, ...]
+    """The class, the year of study and the letter, as far as the row has them."""
     school_year: str
+    dated_in: str
+    """The school year of the row's date."""
     school: str
+    lacks_school: bool
+    """Whether the row's cell in a column of schools is empty."""
+
+    @property
+    def class_name(self) -> str:
+        """The first of the ``classes``."""
+        return self.classes[0] if self.classes else ""
+
+    @property
+    def label(self) -> str:
+        """The name, or else a number."""
+        return self.name or self.local_id or self.second_number
+
+    def numbered(self, pupils: PupilFinder) -> KnownPupil | None:
+        """Return the pupil who has one of the row's numbers."""
+        return pupils.by_id.get(self.local_id) or pupils.by_id.get(self.second_number)
+
+
+def other_number(name: str, number: str) -> Sentence:
+    """Return the message for a row that has a pupil's name with a number that is not hers."""
+    return Sentence(
+        "{name} does not have the number {number} in the class register. If the file uses other numbers "
+        "than the register, ignore that column.",
+        name=name,
+        number=number,
+    )
+
+
+def is_mostly_unknown(found: Collection[object]) -> bool:
+    """Return whether most children in a list are strangers. ``found`` has a true value for each other."""
+    return 2 * sum(map(bool, found)) < len(found)
 
 
 class PupilChooser:
@@ -40,23 +79,30 @@ class PupilChooser:
         school: SchoolData,
         form: Form,
         *,
-        has_schools: bool,
+        is_mixed: bool,
     ) -> None:
         """Look up the pupil of each row in the class register. ``mentions`` has the rows that need a pupil.
 
-        ``has_schools`` is set if the rows of other schools were already filtered out by a column.
+        ``is_mixed`` is set if the file as a whole lists mostly strangers.
         """
         self._grid, self._mentions, self._school, self._form = grid, mentions, school, form
-        by_id = school.pupils.by_id
         self._found = {
-            mention: (by_id[mention.local_id],)
-            if mention.local_id in by_id
+            mention: (pupil,)
+            if (pupil := mention.numbered(school.pupils))
             else school.pupils.called(mention.name)
             for mention in set(mentions.values())
         }
         self._sure = {mention: pupils[0] for mention, pupils in self._found.items() if len(pupils) == 1}
-        is_mostly_unknown = 2 * sum(map(bool, self._found.values())) < len(self._found)
-        self._is_mixed = is_mostly_unknown and not has_schools
+        self._meant = {
+            name: _only_class(pupil for mention, pupil in self._sure.items() if mention.class_name == name)
+            for name in {mention.class_name for mention in self._found}
+        }
+        """Maps each class in the table to the class in which all its recognised pupils are now."""
+        self._agreeing = {
+            mention: tuple(pupil for pupil in pupils if not self._disagreement(mention, pupil))
+            for mention, pupils in self._found.items()
+        }
+        self._is_mixed = is_mixed or is_mostly_unknown(self._agreeing.values())
 
     def choose(
         self, facts: Mapping[int, object], *, needs_notice: bool
@@ -74,26 +120,27 @@ class PupilChooser:
         sizes, several = Counter(self._mentions.values()), self._written_differently()
         chosen, unsure = dict[int, str](), dict[str, UnsurePupil]()
         is_answered = any(name == "pupil" for name, _ in self._form.answers)
+        children = {
+            (self._scopes(one), one.local_id, one.second_number, one.school, decided[one]) for one in decided
+        }
+        reached = Counter(scope for scopes, *_ in children for scope in set(scopes))
         for row, mention in self._mentions.items():
             pupils, why = decided[mention]
-            is_by_id = mention.local_id in self._school.pupils.by_id
+            is_by_id = mention.numbered(self._school.pupils)
             is_twice = bool(pupils) and not is_by_id and counts[pupils, facts[row]] > 1
             if not why and (is_twice or pupils[0].local_id in several):
                 why = Sentence("this name is listed twice: are these two children?")
             if not why and not is_answered:
                 chosen[row] = pupils[0].local_id
                 continue
-            name = mention.name or mention.local_id
-            abouts = [
-                grid.about_row(row),
-                f"{grid.key}!{plain(name)}",
-                f"{grid.key}!{plain(f'{name} {mention.class_name}')}",
-            ]
+            name = mention.label
+            abouts = [grid.about_row(row), *self._scopes(mention)]
             answer = self._answer(abouts) or ("" if pupils else self._form.answer("pupil", *grid.about))
             if answer not in ("", LATER) or not why:
                 chosen[row] = answer if answer not in ("", LATER) else pupils[0].local_id
                 continue
-            about = abouts[-1] if sizes[mention] > 1 and name and not is_twice else abouts[0]
+            is_one_child = name and not is_twice and reached[abouts[-1]] == 1
+            about = abouts[-1] if sizes[mention] > 1 and is_one_child else abouts[0]
             if about not in unsure:
                 likely = pupils or tuple(self._school.pupils.near(name))
                 unsure[about] = UnsurePupil(
@@ -108,6 +155,11 @@ class PupilChooser:
             unsure[about].rows.append(row)
         return chosen, list(unsure.values())
 
+    def _scopes(self, mention: Mention) -> tuple[str, ...]:
+        """Return the scopes of answers about all rows with a name, and with a name and a class."""
+        texts = mention.label, f"{mention.label} {mention.class_name}"
+        return tuple(f"{self._grid.key}!{plain(text)}" for text in texts)
+
     def _answer(self, abouts: Sequence[str]) -> str:
         """Return the pupil that the user chose for a row; mark an unknown local id as an invalid answer."""
         answer = self._form.answer("pupil", *abouts)
@@ -121,13 +173,50 @@ class PupilChooser:
     def _written_differently(self) -> set[str]:
         """Return the pupils whom the table names in two ways that cannot both be right."""
         names = dict[str, set[str]]()
+        numbers = dict[str, set[str]]()
         for mention, pupil in self._sure.items():
-            names.setdefault(pupil.local_id, set()).add(mention.name)
+            if self._agreeing[mention]:
+                names.setdefault(pupil.local_id, set()).add(mention.name)
+                numbers.setdefault(pupil.local_id, set()).add(mention.second_number)
         return {
             local_id
             for local_id, written in names.items()
             if not all(is_called(name, other) for name, other in combinations(written, 2))
+            or len(numbers[local_id] - {"", local_id}) > 1
         }
+
+    def _disagreement(self, mention: Mention, pupil: KnownPupil) -> str:
+        """Return how a row contradicts what the class register says about a pupil, or ""."""
+        by_id = self._school.pupils.by_id
+        if mention.numbered(self._school.pupils) and not is_called(pupil.name, mention.name):
+            return Sentence(
+                "{local_id} is {name} in the class register", local_id=pupil.local_id, name=pupil.name
+            )
+        is_comparable = pupil.second_number or mention.second_number in by_id
+        for number in (mention.local_id, mention.second_number if is_comparable else ""):
+            if number not in ("", pupil.second_number) and by_id.get(number) is not pupil:
+                return other_number(pupil.name, number)
+        if pupil.school and mention.school not in ("", pupil.school):
+            return Sentence("the class register has this name in another school: who is it?")
+        if not all(self._fits(name, mention, pupil) for name in mention.classes):
+            return Sentence("the class register has this name in another class: who is it?")
+        return ""
+
+    def _fits(self, class_name: str, mention: Mention, pupil: KnownPupil) -> bool:
+        """Return whether a pupil was in a class at the time of a row.
+
+        An archive may name today's class instead, or a class from before the register began. That counts
+        only if the pupil's number or classmates confirm the match.
+        """
+        year = mention.school_year or mention.dated_in
+        if not pupil.classes or pupil.was_in(class_name, year):
+            return True
+        has_classmates = self._meant[mention.class_name] == loose(pupil.class_name)
+        is_confirmed = has_classmates or bool(mention.numbered(self._school.pupils))
+        if pupil.was_in(class_name, pupil.classes[-1][0]):
+            return is_confirmed or not mention.school_year
+        level = level_in(class_name)
+        return is_confirmed and "" < year < pupil.classes[0][0] and (not level or pupil.was_in(level, year))
 
     def _narrow(
         self, mention: Mention, main_class: str, needs_notice: bool
@@ -137,30 +226,19 @@ class PupilChooser:
         pupils, class_name = self._found[mention], mention.class_name
         if not pupils:
             return (), Sentence("not in the class register: who is it?")
-        is_by_id = mention.local_id in self._school.pupils.by_id
-        if is_by_id and mention.name and not is_called(pupils[0].name, mention.name):
-            why = Sentence(
-                "{local_id} is {name} in the class register", local_id=pupils[0].local_id, name=pupils[0].name
-            )
-            return pupils, why
-        if class_name and not is_by_id:
-            fitting = tuple(pupil for pupil in pupils if pupil.was_in(class_name, mention.school_year))
-            if not fitting:
-                meant = _only_class(
-                    pupil for other, pupil in self._sure.items() if other.class_name == class_name
-                )
-                fitting = tuple(pupil for pupil in pupils if meant and loose(pupil.class_name) == meant)
-            if not fitting:
-                return pupils, Sentence("the class register has this name in another class: who is it?")
-            pupils = fitting
+        if not self._agreeing[mention]:
+            return pupils, self._disagreement(mention, pupils[0])
+        pupils = self._agreeing[mention]
         pupils = tuple(pupil for pupil in pupils if not pupil.has_left) or pupils
         if not class_name:
             pupils = tuple(pupil for pupil in pupils if loose(pupil.class_name) == main_class) or pupils
-        pupils = tuple(pupil for pupil in pupils if pupil.school == mention.school) or pupils
         if len(pupils) > 1:
             return pupils, Sentence("this name matches {count} pupils: which one do you mean?", len(pupils))
-        if self._is_mixed and not (class_name or is_by_id):
-            return pupils, Sentence("most rows are from other schools: is this your pupil?")
+        is_by_name = not mention.numbered(self._school.pupils)
+        if is_by_name and self._is_mixed:
+            return pupils, Sentence("most rows do not match the class register: is this your pupil?")
+        if is_by_name and mention.lacks_school:
+            return pupils, Sentence("this row names no school: is this your pupil?")
         if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):
             return pupils, Sentence("the matching pupil has left the school: do you mean this pupil?")
         return pupils, ""

@@ -32,7 +32,9 @@ _OLD_WORKBOOKS = (
     b"\x09\x08",
 )
 """First bytes of XLS files: with the compound file container, and the older formats without it."""
-_PAGE = re.compile(r"\s*<(?:!--|!doctype|\?xml|[a-z][a-z0-9]*[\s>])", re.IGNORECASE)
+_PAGE = re.compile(r"\s*<(?:!--|!doctype|\?xml|[a-z][\w:.-]*[\s>])", re.IGNORECASE)
+_HTML = re.compile(r"<(?:!doctype )?html\b|\A\s*<(?:head|body|meta|title|script|div|p|h\d)\b", re.IGNORECASE)
+_CTF = re.compile(r"<CTfile\b")
 _FOREIGN = (
     (b"%PDF", "a PDF"),
     (b"{\\rtf", Sentence("a text document (RTF)")),
@@ -74,6 +76,9 @@ def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
     try:
         sheets, remark = _read(data, file, encoding)
         sheets = [replace(sheet, name=clean(sheet.name)) for sheet in sheets]
+        if any(map(_lacks_roles, sheets)):
+            what = Sentence("a OneRoster list of users that does not tell pupils from parents and staff")
+            raise _export_error(file, what)
         if sum(len(sheet.rows) * len(sheet.columns) for sheet in sheets) > CELLS_MAX:
             raise MemoryError
         return msgspec.json.encode(ReadResult(sheets=sheets, remark=pack(remark)))
@@ -103,9 +108,13 @@ def _read(data: bytes, file: str, encoding: str) -> tuple[list[Sheet], str]:
     decoded = decode(data, file, encoding)
     if not _PAGE.match(decoded.text):
         return [read_csv(decoded.text)], decoded.remark
+    if _CTF.search(decoded.text):
+        raise _export_error(file, Sentence("a Common Transfer File (CTF)"))
     from pledger.sheets.web_page import read_page
 
     if (sheet := read_page(decoded.text)) is None:
+        if not _HTML.search(decoded.text):
+            raise _export_error(file, Sentence("XML data"))
         raise _foreign_error(file, Sentence("a web page without a table"))
     return [sheet], decoded.remark
 
@@ -119,12 +128,29 @@ def _read_archive(archive: zipfile.ZipFile, file: str) -> list[Sheet]:
         return list(read_ods(archive.read("content.xml")))
     if (workbook := Workbook(archive)).is_workbook:
         return list(workbook.sheets())
+    if any(b"sourcedId" in archive.open(name).read(20) for name in names if name.endswith(".csv")):
+        raise _export_error(file, Sentence("a OneRoster archive, whose tables refer to each other"))
     known = (what for name, what in _FOREIGN_PARTS.items() if name in names)
     raise _foreign_error(file, next(known, Sentence("a ZIP archive")))
 
 
 def _foreign_error(file: str, what: str) -> ListMalformed:
     return no_list(file, Sentence("the file is {what}, not a list: save it as XLSX or CSV UTF-8", what))
+
+
+def _lacks_roles(sheet: Sheet) -> bool:
+    """Return whether a sheet is ``users.csv`` of OneRoster 1.2, which keeps the roles in another file."""
+    header = set(sheet.rows.get(1, {}).values())
+    return header >= {"sourcedId", "givenName", "familyName"} and "role" not in header
+
+
+def _export_error(file: str, what: str) -> ListMalformed:
+    text = Sentence(
+        "the file is {what}. It cannot be imported: export the pupils or their marks from your school's "
+        "system as a single table, in XLSX or CSV",
+        what,
+    )
+    return no_list(file, text)
 
 
 def main() -> None:

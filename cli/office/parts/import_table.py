@@ -144,7 +144,7 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
 
 def _heading(layout: Layout, column: Column, suggested: Answers) -> Heading:
     return Heading(
-        about=column.about,
+        about=column.own,
         letters=layout.grid.column_name(column.place),
         text=column_text(column, suggested),
         sort=_sort_of(column),

@@ -209,6 +209,15 @@ def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(s
     assert night["recorded"] == 90
 
 
+def test_an_answer_about_one_row_does_not_hold_for_every_night(school: School) -> None:
+    row = {"local_id": "M-001", "subject_title": "Алгебра", "value": "5", **TERM}
+    file = school.feed.file("marks.csv", f"{';'.join(row)}\n{';'.join(row.values())}\n")
+    reading = file.with_name("reading.json")
+    school.clerk.ask("import", file, "--dry-run", "--save-reading", reading)
+    assert "about one row" in str(school.run(file, "--reading", reading, "--set=pupil:2=M-002", code=6))
+    assert school.value("M-002") == ""
+
+
 def test_corrections_are_counted_over_30_days(
     school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

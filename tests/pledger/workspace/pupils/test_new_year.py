@@ -83,9 +83,18 @@ def test_a_next_class_is_proposed_only_if_the_name_has_the_year(
 
 def test_a_list_moves_a_pupil_between_classes_with_free_names() -> None:
     pupils = [enrolled(ADA, "SS1A", "2026-09-02", "10")]
-    rows = rows_of("name class class_level local_id", ["Byron Ada;SS2A;11;N7"])
+    rows = rows_of("name class class_level", ["Byron Ada;SS2A;11"])
     draft = with_class_list(refresh_draft(EMPTY, pupils), register_of(pupils), rows).draft
     assert (draft.steps, draft.newcomers) == ({ADA.pseudonym: Step("SS2A", typed_level="11")}, ())
+
+
+@pytest.mark.parametrize("numbers", ["N7;", f"{ADA.local_id};U9", f"{ADA.local_id};{BEN.local_id}"])
+def test_a_row_with_another_number_moves_nobody(numbers: str) -> None:
+    pupils = [ADA.with_second_number("U1"), BEN]
+    rows = rows_of("name class local_id second_number", [f"Byron Ada;8A;{numbers}"])
+    with pytest.raises(ListRefused) as refusal:
+        with_class_list(refresh_draft(EMPTY, pupils), register_of(pupils), rows)
+    assert "does not have the number" in refusal.value.problems[0].text
 
 
 def test_the_next_year_does_not_leave_after_the_last_has_left() -> None:
