@@ -23,7 +23,7 @@ class Column:
 
     place: int
     about: str
-    """The name of the column in answers, such as ``1!C``. Tables with the same header share their answers."""
+    """The name of the column in answers, such as ``1!C``. Tables with the same header share its meaning."""
     own: str
     """The name of the column in answers about this table alone."""
     header: tuple[str, ...]

@@ -65,7 +65,7 @@ def other_number(name: str, number: str) -> Sentence:
 
 
 def is_mostly_unknown(found: Collection[object]) -> bool:
-    """Return whether most children in a list are strangers. ``found`` has a true value for each other."""
+    """Return whether most children in a list are strangers. ``found`` is false for each stranger."""
     return 2 * sum(map(bool, found)) < len(found)
 
 

@@ -145,6 +145,13 @@ CASES = {
         "present excused unexcused",
         ["p0 55 5 0", "p1 60 0 0", "p2 57 2 1"],
     ),
+    "a dash among results": (
+        f"Name,Run,Jump\n{ADA},Gold,-",
+        f"{AWARD} column:1!B=result column:1!C=result category:1!B=Run category:1!C=Jump",
+        "",
+        "category",
+        ["p0 Run"],
+    ),
     "two tabs": (
         "two-tabs.xlsx",
         f"{MARKS} subject_title:1!B=Art",

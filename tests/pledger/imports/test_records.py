@@ -88,7 +88,7 @@ CASES = {
         f"{OLYMPIAD}\nФИО;Физика;Химия;Бряк\n{ONE};призёр;победитель;\n{TWO};-;;участник\n",
         f"{AWARD} column:1!B=result column:1!C=result column:1!D=result "
         "category:1!B=Физика category:1!C=Химия category:1!D=Логика",
-        "rows:1!B:призер=yes rows:1!C:победитель=yes rows:1!B:-=- rows:1!D:участник=yes",
+        "rows:1!B:призер=yes rows:1!C:победитель=yes rows:1!D:участник=yes",
         "category result",
         ["Физика призёр", "Химия победитель", "Логика участник"],
     ),
