@@ -16,6 +16,7 @@ from functools import cached_property
 from itertools import combinations
 
 from ledger.caches import erasable_cache
+from ledger.sentence import Sentence
 from pledger.drafts.cells import look_of
 
 _HYPHEN = re.compile(r"\s*[-\u2010-\u2015\u2212]\s*")
@@ -245,6 +246,25 @@ class KnownPupil:
         return bool(class_name) and any(
             loose(_WORD_FOR_CLASS.sub("", name)) == wanted for name in (*names, *levels, *parts) if name
         )
+
+
+def number_fault(
+    pupil: KnownPupil, local_id: str, second_number: str, owners: Mapping[str, KnownPupil]
+) -> str:
+    """Return why a row's numbers are not a pupil's, or "". ``owners`` has the pupil of each known number.
+
+    An unknown second number contradicts nothing while the pupil has none.
+    """
+    is_comparable = pupil.second_number or second_number in owners
+    for number in (local_id, second_number if is_comparable else ""):
+        if number not in ("", pupil.second_number) and owners.get(number) != pupil:
+            return Sentence(
+                "{name} does not have the number {number} in the class register. If the file uses other "
+                "numbers than the register, ignore that column.",
+                name=pupil.name,
+                number=number,
+            )
+    return ""
 
 
 def _class_before(year: str, class_name: str, earlier: str) -> str:

@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from ledger.sentence import Sentence
-from pledger.drafts.names import KnownPupil, PupilFinder, is_called, level_in, loose
+from pledger.drafts.names import KnownPupil, PupilFinder, is_called, level_in, loose, number_fault
 from pledger.imports.grid import Grid
 from pledger.imports.questions import LATER, Form, SchoolData, UnsurePupil
 from pledger.imports.subjects import NOTHING
@@ -52,16 +52,6 @@ class Mention(NamedTuple):
     def numbered(self, pupils: PupilFinder) -> KnownPupil | None:
         """Return the pupil who has one of the row's numbers."""
         return pupils.by_id.get(self.local_id) or pupils.by_id.get(self.second_number)
-
-
-def other_number(name: str, number: str) -> Sentence:
-    """Return the message for a row that has a pupil's name with a number that is not hers."""
-    return Sentence(
-        "{name} does not have the number {number} in the class register. If the file uses other numbers "
-        "than the register, ignore that column.",
-        name=name,
-        number=number,
-    )
 
 
 def is_mostly_unknown(found: Collection[object]) -> bool:
@@ -187,15 +177,12 @@ class PupilChooser:
 
     def _disagreement(self, mention: Mention, pupil: KnownPupil) -> str:
         """Return how a row contradicts what the class register says about a pupil, or ""."""
-        by_id = self._school.pupils.by_id
         if mention.numbered(self._school.pupils) and not is_called(pupil.name, mention.name):
             return Sentence(
                 "{local_id} is {name} in the class register", local_id=pupil.local_id, name=pupil.name
             )
-        is_comparable = pupil.second_number or mention.second_number in by_id
-        for number in (mention.local_id, mention.second_number if is_comparable else ""):
-            if number not in ("", pupil.second_number) and by_id.get(number) is not pupil:
-                return other_number(pupil.name, number)
+        if fault := number_fault(pupil, mention.local_id, mention.second_number, self._school.pupils.by_id):
+            return fault
         if pupil.school and mention.school not in ("", pupil.school):
             return Sentence("the class register has this name in another school: who is it?")
         if not all(self._fits(name, mention, pupil) for name in mention.classes):

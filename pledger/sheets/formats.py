@@ -139,7 +139,7 @@ def _foreign_error(file: str, what: str) -> ListMalformed:
 
 
 def _lacks_roles(sheet: Sheet) -> bool:
-    """Return whether a sheet is ``users.csv`` of OneRoster 1.2, which keeps the roles in another file."""
+    """Return whether a sheet lists the users of OneRoster 1.2, which keeps the roles in another file."""
     header = set(sheet.rows.get(1, {}).values())
     return header >= {"sourcedId", "givenName", "familyName"} and "role" not in header
 

@@ -10,10 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from ledger.sentence import Sentence
-from pledger.drafts.names import is_named, loose, words_of
+from pledger.drafts.names import KnownPupil, is_named, loose, number_fault, words_of
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import CellProblem, ListRefused
-from pledger.imports.pupils import other_number
 from pledger.workspace.model.pupil import Namesakes, Pupil, by_number, class_fault, some_of
 from pledger.workspace.pupils.enrolment import class_in_row
 from pledger.workspace.pupils.new_year import ExpectedChild, Step, YearDraft, step_into
@@ -162,6 +161,10 @@ class _RowMatcher:
     def __init__(self, draft: YearDraft, pupils: Sequence[Pupil], rows: Sequence[Row]) -> None:
         self._draft, self._rows = draft, rows
         self._by_number = by_number(pupils)
+        self._owners = {
+            number: KnownPupil(pupil.local_id, pupil.name, second_number=pupil.second_number)
+            for number, pupil in self._by_number.items()
+        }
         self._namesakes = Namesakes(pupils)
         self._numbers = Counter(map(self._number_of, rows))
         self._alike = Counter(map(self._look_of, rows))
@@ -237,13 +240,6 @@ class _RowMatcher:
         free = [pupil for pupil in called if pupil.pseudonym not in self._levels]
         return self._planned(row) or free or [one for one in called if self._levels[one.pseudonym] == level]
 
-    def _foreign_number(self, row: Row, pupil: Pupil) -> str:
-        """Return a number in a row that contradicts the class register, or ""."""
-        second = row.cells.get(SECOND_NUMBER, "")
-        is_comparable = pupil.second_number or second in self._by_number
-        numbers = row.cells.get(LOCAL_ID, ""), second if is_comparable else ""
-        return next((number for number in numbers if number not in ("", *pupil.numbers)), "")
-
     def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
         """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
         name, local_id, day = row.cells.get("name", ""), self._number_of(row), row.cells.get("date", "")
@@ -260,8 +256,9 @@ class _RowMatcher:
                 local_id=local_id,
                 name=pupils[0].name,
             )
-        if pupils and (number := self._foreign_number(row, pupils[0])):
-            return other_number(pupils[0].name, number)
+        numbers = row.cells.get(LOCAL_ID, ""), row.cells.get(SECOND_NUMBER, "")
+        if pupils and (fault := number_fault(self._owners[pupils[0].local_id], *numbers, self._owners)):
+            return fault
         if local_id in self._by_number:
             return ""
         if not name:
