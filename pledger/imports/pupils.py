@@ -88,6 +88,8 @@ class PupilChooser:
             for name in {mention.class_name for mention in self._found}
         }
         """Maps each class in the table to the class in which all its recognised pupils are now."""
+        self._years = Counter(mention._replace(school_year="") for mention in self._found)
+        """In how many school years a name has one class. In several, that class can only be today's."""
         self._agreeing = {
             mention: tuple(pupil for pupil in pupils if not self._disagreement(mention, pupil))
             for mention, pupils in self._found.items()
@@ -193,7 +195,7 @@ class PupilChooser:
         """Return whether a pupil was in a class at the time of a row.
 
         An archive may name today's class instead, or a class from before the register began. That counts
-        only if the pupil's number or classmates confirm the match.
+        only if the pupil's number or other rows confirm the match.
         """
         year = mention.school_year or mention.dated_in
         if not pupil.classes or pupil.was_in(class_name, year):
@@ -201,7 +203,8 @@ class PupilChooser:
         has_classmates = self._meant[mention.class_name] == loose(pupil.class_name)
         is_confirmed = has_classmates or bool(mention.numbered(self._school.pupils))
         if pupil.was_in(class_name, pupil.classes[-1][0]):
-            return is_confirmed or not mention.school_year
+            is_repeated = self._years[mention._replace(school_year="")] > 1
+            return is_confirmed or is_repeated or not mention.school_year
         level = level_in(class_name)
         return is_confirmed and "" < year < pupil.classes[0][0] and (not level or pupil.was_in(level, year))
 

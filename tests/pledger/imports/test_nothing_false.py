@@ -124,6 +124,13 @@ CASES = {
         "",
         ["p0", "p1", "p2"],
     ),
+    "today's class beside several years": (
+        f"Name,Class,School year,Art\n{ADA},10A,2023/2024,7\n{ADA},10A,2024/2025,6",
+        MARKS,
+        "",
+        "value",
+        ["p0 7", "p0 6"],
+    ),
     "an earlier award": (
         f"Name,Class\n{ADA},8A\n{TOM},10A\n{IVO},9A",
         f"{AWARD} date=2024-10-01",
