@@ -11,11 +11,11 @@ from pledger.i18n import headings, say, translated
 from pledger.imports.account import Account
 from pledger.imports.grid import number_of
 from pledger.imports.layout import Column, Layout
-from pledger.imports.questions import Answers, Key
+from pledger.imports.questions import Answers, Key, Question
 from pledger.imports.reading import Reading
 from pledger.spoken import spoken, value_text
 from pledger.workspace.importing.preview import Preview
-from pledger.workspace.importing.questions import key_text, meaning_title, title_of
+from pledger.workspace.importing.questions import key_text, meaning_title, source_of, title_of, worded
 
 _HIDDEN_FIELDS = ("org_id", "text_hash", "lang", "channel")
 """Fields that neither the file nor an answer can change."""
@@ -88,6 +88,18 @@ def column_text(column: Column, suggested: Answers) -> str:
         return _meaning_text({"column": column.meaning, **column.facts})
     said = {name: value for (name, about), value in suggested.items() if about == column.about}
     return say("suggested: {meaning}", _meaning_text(said)) if said else say("ignored")
+
+
+def suggestion_lines(words: Mapping[Question, str], preview: Preview) -> Iterator[str]:
+    """Yield a line for each word or heading of the file, with its suggested meaning."""
+    for question, value in words.items():
+        choices = worded(question, preview.reading, preview.school, preview.today).choices
+        meaning = (
+            say("year of study {level}", value)
+            if question.field == "class_level"
+            else choices.get(value, value)
+        )
+        yield f"{source_of(question, preview.reading)} → {meaning}"
 
 
 def _meaning_text(said: Mapping[str, str]) -> str:

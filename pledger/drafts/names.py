@@ -327,6 +327,15 @@ class PupilFinder:
         return {loose(name): name for pupil in self.pupils for _, name in pupil.classes if name}
 
     @cached_property
+    def levels(self) -> Mapping[str, tuple[str, str]]:
+        """The year of study and the newest school year of each `loose` class, unless it mixes years."""
+        found = dict[str, set[tuple[str, str]]]()
+        for pupil in self.pupils:
+            if pupil.classes and not pupil.has_left:
+                found.setdefault(loose(pupil.class_name), set()).add((pupil.level, pupil.classes[-1][0]))
+        return {name: max(pairs) for name, pairs in found.items() if len({level for level, _ in pairs}) == 1}
+
+    @cached_property
     def _by_pair(self) -> Mapping[frozenset[str], list[KnownPupil]]:
         pupils_by_pair = dict[frozenset[str], list[KnownPupil]]()
         for pupil in self.pupils:

@@ -67,6 +67,8 @@ class ColumnMapping:
     """If several columns hold the same part of a name, they are listed in the order in which to join them."""
     headings: str = ""
     """The field that the headings between the pupils give, or ``pupil``; "" if they are ignored."""
+    held: frozenset[int] = frozenset()
+    """The rows that wait for their school or heading. They are read only to find further questions."""
     above: Mapping[int, str] = field(default_factory=dict)
     """Maps each row to the scope of the heading above it, such as ``1!12``."""
     is_mixed: bool = False

@@ -56,7 +56,7 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     for name, word in (("school_year", "2024/2025"), ("term", "1 четверть"), ("scale", "отметки от 2 до 5")):
         browser.reach(name=name)
         browser.driver.switch_to.active_element.send_keys(word)
-    window.press("Принять столбцы со знакомыми заголовками")
+    window.press("Принять предложенное")
     assert "✗ 7" in browser.text
     window.press("Подписать 1 отметку")
     assert "В реестр внесена 1 запись." in browser.text
@@ -83,7 +83,7 @@ def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_
     window.unlock()
     window.choose_file("marks.csv", MARKS.format("Алгебра", 4))
     answer(browser, "subject_result")
-    window.click("Accept the columns whose headers match")
+    window.click("Accept the suggestions")
     answer(browser, "q1", "2024/2025", "ru5")
     window.click("Update the preview")
     window.click("Sign 2 marks")
@@ -148,7 +148,7 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
     assert judged(browser) == {}
     answer(browser, "subject_result", "q1", "2024/2025", "ru5")
-    window.click("Принять столбцы со знакомыми заголовками")
+    window.click("Принять предложенное")
     assert judged(browser) == {}
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from tests.support.office_client import OfficeClient
 
 MARKS = {
@@ -25,7 +23,7 @@ def choose(office: OfficeClient, name: str, data: bytes) -> str:
 
 
 def fill_in(office: OfficeClient, form: dict[str, str]) -> str:
-    """Fill in the form, and accept the columns whose headers match unless they are remembered."""
+    """Fill in the form, and accept the suggestions if there are any."""
     return office.press(ACCEPT if f'value="{ACCEPT}"' in office.html else "answer", None, **form)
 
 
@@ -42,16 +40,8 @@ def answer(office: OfficeClient, said: dict[str, str]) -> str:
     return office.press("answer", None, **typed)
 
 
-def say_levels(office: OfficeClient) -> str:
-    """Give each class in the table of values the year of study with which its name begins."""
-    found = (re.match(r"«(\d+).*»: ", text) for text in office.page.labels)
-    return answer(office, {match[0]: match[1] for match in found if match})
-
-
 def choose_class(office: OfficeClient, rows: str) -> str:
-    """Choose a class list, fill in the form with the notice, and tick all new children."""
+    """Choose a class list, and fill in the form with the notice."""
     choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
     fill_in(office, CLASS)
-    office.press("answer", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
-    say_levels(office)
-    return office.press("tick")
+    return office.press("answer", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")

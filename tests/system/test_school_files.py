@@ -11,7 +11,7 @@ import pytest
 from cli.office.web.state import Office
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_imports import answer, choose, fill_in, say_levels
+from tests.support.office_imports import answer, choose, fill_in
 from tests.support.office_pages import press_record
 from tests.support.programs import english_clerk
 
@@ -21,12 +21,11 @@ FILES = REPOSITORY / "tests" / "vectors" / "school"
 NOTICE = {"notice": ("notice.txt", b"What we record")}
 TERM = {"term": "t1", "school_year": "2026/2027"}
 ROLL = {"kind": "enrolment", "date": "2026-09-01", "entry_type": "next_year"}
-ROLL_COLUMNS = {"column:1!C": "surname", "column:1!D": "first_name"}
 MARKS = {"kind": "subject_result", **TERM}
 GRADES = {"scale": "gcse", "column:1!L": "value", "subject_title:1!L": "Food Preparation & Nutrition"}
 ATTENDANCE = {"kind": "attendance_summary", "counted_in": "half_days", **TERM}
 SESSIONS = {"column:1!C": "days_possible", "column:1!E": "excused", "column:1!F": "unexcused"}
-AWARDS = {"kind": "contest_award", "column:1!C": "title", "column:1!D": "result"}
+AWARDS = {"kind": "contest_award"}
 LEAVERS = {"kind": "transfer", "column:1!C": "date", "column:1!D": "exit_type"}
 
 
@@ -40,10 +39,8 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
     """The school has two pupils called James Wilson, and its system writes "Legal Surname"."""
     clerk = english_clerk(tmp_path, nodes)
     with unlocked_office(clerk.home) as office:
-        read(office, "students-on-roll.xlsx", ROLL | ROLL_COLUMNS)
+        read(office, "students-on-roll.xlsx", ROLL)
         office.press("answer", NOTICE, shown_on="2026-09-01")
-        say_levels(office)
-        office.press("Tick all")
         assert "Wilson James · 10B" in office.text.partition("To be signed")[0], "asked above the button"
         assert "89 pupils are enrolled. Not everything" in office.press("sign")
         assert "These children were left out: Wilson James 10B." in office.text
@@ -64,7 +61,7 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
                 838,
             ),
             ("attendance-autumn-2026.csv", ATTENDANCE | SESSIONS, {}, 90),
-            ("awards-autumn.csv", AWARDS, {"Record these rows?": "yes"}, 6),
+            ("awards-autumn.csv", AWARDS, {}, 6),
             ("ks3-art-9a.csv", MARKS | {"scale": "own"}, {}, 30),
         ):
             read(office, name, form)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pytest
 
+from pledger.drafts.names import KnownPupil, PupilFinder
 from pledger.i18n import LANGUAGES, Language, in_language
 from pledger.imports.reading import Reading, read_file
 from pledger.imports.saved import find_saved, mapping_of
@@ -55,6 +56,16 @@ CASES = {
         "term:1!1=q1 term:1!5=q2",
         "term value",
         ["q1 5", "q1 4", "q2 3"],
+    ),
+    "an odd mark without a term": Case(
+        f"ФИО;Физика\n{ONE};4+\n{TWO};5\n", YEAR, "term=q1 value:4+=4", "term value", ["q1 4", "q1 5"]
+    ),
+    "a level in a list of two schools": Case(
+        f"ФИО;Школа;Уровень\n{ONE};7;школьный\n{TWO};8;школьный\n",
+        AWARD,
+        "school=7 level:1!C:школьный=school",
+        "level",
+        ["school"],
     ),
     "two titles": Case(
         f"Предмет: Алгебра\n2026/2027 1 четверть\nФИО;Отметка\n{ONE};5\n",
@@ -315,6 +326,24 @@ def test_all_that_is_missing_is_asked_at_once_and_the_answers_give_the_true_reco
     assert (after.questions, after.unsure, after.refused) == ([], [], {})
     assert [" ".join(row.cells[name] for name in case.fields.split()) for row in after.rows] == case.records
     assert all(row in after.rows for row in before.rows)
+
+
+@pytest.mark.parametrize(
+    ("levels", "day", "signed"),
+    [("33", "2027-01-11", ["3"]), ("33", "2027-08-30", []), ("33", "later", []), ("34", "2027-01-11", [])],
+)
+def test_the_register_gives_the_year_of_an_unmixed_class_for_one_school_year(
+    levels: str, day: str, signed: list[str]
+) -> None:
+    pupils = [
+        KnownPupil(name, name, (("2026/2027", "Otters"),), level=level)
+        for name, level in zip((ONE, TWO), levels, strict=True)
+    ]
+    school = replace(school_of({"register": "empty"}), pupils=PupilFinder(pupils))
+    file = read_sheets(b"Name,Class\nLately Lou,Otters\n", "list")
+    reading = read_file(file, school, answers(f"{CLASSES} date={day}"))
+    assert [row.cells["class_level"] for row in reading.rows] == signed
+    assert bool(reading.questions) != bool(signed)
 
 
 def test_a_second_column_for_one_field_is_refused() -> None:

@@ -21,7 +21,7 @@ from tests.support.office_pages import open_class
 
 pytestmark = pytest.mark.slow
 sizes = pytest.mark.parametrize("size", [35, 1000])
-ENROL = "Enrol the children with a tick"
+ENROL = "The families have the notice: enrol the children"
 
 
 def names(size: int) -> list[str]:
@@ -115,7 +115,6 @@ def test_a_tick_says_nothing_about_the_same_cell_of_another_sheet(
     choose(office, "3.xlsx", two_sheets([["ФИО", "Класс"], *rows[:2]], [["ФИО", "Класс"], *rows[2:]]))
     fill_in(office, CLASS | {"class_level": "3"})
     office.press(UPDATE, {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
-    office.press("Tick all")
     office.press(ENROL, enrol=ticked(office)[1:])
     assert names_in(computer, "3в") == names(4)[1:]
 

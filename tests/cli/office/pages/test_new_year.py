@@ -10,7 +10,7 @@ import pytest
 from cli.office.web.state import Office
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_imports import fill_in, say_levels
+from tests.support.office_imports import fill_in
 
 pytestmark = pytest.mark.slow
 
@@ -41,7 +41,6 @@ def test_a_draft_of_june_is_signed_step_by_step(
     open_year(office, monkeypatch, "2025-06-10")
     office.press("Read the list", {"file": ("new.csv", NEW_LIST.encode())})
     fill_in(office, {"kind": "enrolment"})
-    say_levels(office)
     office.press("Add it to the draft of the new school year")
     office.fill("Небывалов Тихон: leaves", "transferred")
     assert "The draft is saved" in office.press("Save the draft")
@@ -122,7 +121,6 @@ def test_pupils_whom_the_list_lacks_leave_together_and_a_repeated_year_is_named(
     lines = "Фамилия Имя;Класс\nСказкина Алёна;8а\nПридумов Елисей;7б\n"
     office.press("Read the list", {"file": ("new.csv", lines.encode())})
     fill_in(office, {"kind": "enrolment"})
-    say_levels(office)
     assert "are not in the new list: Небывалов Тихон" in office.press(
         "Add it to the draft of the new school year"
     )
