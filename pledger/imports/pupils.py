@@ -89,7 +89,8 @@ class PupilChooser:
         }
         """Maps each class in the table to the class in which all its recognised pupils are now."""
         self._years = Counter(mention._replace(school_year="") for mention in self._found)
-        """In how many school years a name has one class. In several, that class can only be today's."""
+        """In how many school years a name has one class. If in all of several, the class is today's."""
+        self._names = Counter(mention.name for mention in self._found)
         self._agreeing = {
             mention: tuple(pupil for pupil in pupils if not self._disagreement(mention, pupil))
             for mention, pupils in self._found.items()
@@ -203,7 +204,7 @@ class PupilChooser:
         has_classmates = self._meant[mention.class_name] == loose(pupil.class_name)
         is_confirmed = has_classmates or bool(mention.numbered(self._school.pupils))
         if pupil.was_in(class_name, pupil.classes[-1][0]):
-            is_repeated = self._years[mention._replace(school_year="")] > 1
+            is_repeated = self._years[mention._replace(school_year="")] == self._names[mention.name] > 1
             return is_confirmed or is_repeated or not mention.school_year
         level = level_in(class_name)
         return is_confirmed and "" < year < pupil.classes[0][0] and (not level or pupil.was_in(level, year))
