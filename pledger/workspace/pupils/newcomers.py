@@ -17,6 +17,7 @@ from typing import Literal, TypeAlias
 from ledger.sentence import Sentence
 from pledger.drafts.cells import cell_fault, clean
 from pledger.drafts.facts import NO_TEXT, SOURCE
+from pledger.drafts.names import level_in
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import CellProblem
 from pledger.workspace.model.pupil import level_of_class
@@ -64,7 +65,7 @@ class Newcomer:
     how: EntryType = field(kw_only=True)
     class_level: int | None = field(default=None, kw_only=True)
     """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new
-    class it is the number that begins a word of the name, as in ``10A`` and ``Year 7 Oak``."""
+    class it is the year that the name states, as ``10A`` and ``Year 7 Oak`` do, and ``Room 3`` does not."""
     second_number: str = field(default="", kw_only=True, repr=False)
     """A further number, such as the state's, by which files can name the pupil. It stays in the workspace. A
     pupil who is enrolled already gets it too."""
@@ -103,8 +104,8 @@ def default_level(register: Register, class_name: str) -> str:
     pupils = register.pupils.values()
     if any(pupil.is_here and pupil.class_name == class_name for pupil in pupils):
         return level_of_class(pupils, class_name)
-    number = re.search(r"\b0?([0-9]+)", class_name)
-    return number[1] if number else ""
+    spelled_out = re.match(r"(?:year|grade) 0?([0-9]+)", class_name, re.IGNORECASE)
+    return spelled_out[1] if spelled_out else level_in(class_name)
 
 
 def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[str, object]:

@@ -225,6 +225,7 @@ def test_a_refusal_names_every_pupil_who_cannot_move_or_leave(school: Workspace,
     assert refusal(clerk, lambda: school.leave("p1", "nobody", "p9", on=day, how="other")) == [unknown, left]
     assert refusal(clerk, lambda: move("p1", since=FIRST_DAY)) == [(0, "field.invalid", "since")]
     assert refusal(clerk, lambda: move("p1", to_class="Sunflowers")) == [(None, "field.invalid", "")]
+    assert refusal(clerk, lambda: move("p1", to_class="Room 3")) == [(None, "field.invalid", "")]
     assert [field for *_, field in refusal(clerk, lambda: school.leave("p1", on=tomorrow, how="other"))] == [
         "on"
     ]
