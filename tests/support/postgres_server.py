@@ -61,6 +61,10 @@ class PostgresServer:
         self.query(f"CREATE ROLE {USER} LOGIN")
 
     @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    @property
     def _said(self) -> str:
         return (self.folder / "log").read_text()[-2000:]
 

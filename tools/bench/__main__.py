@@ -59,6 +59,8 @@ def main() -> None:
             with without_scrubs(folder), closing(_module(part).works(folder, size)) as works:
                 results[part] = report.measure_aloud(works, size)
     is_kept = size == "full" and options.only in (None, *OWN_TABLES)
+    if "region" in results:
+        scale.publish_readers(results["region"], is_kept=is_kept)
     if options.only:
         report.publish(options.only, results[options.only], is_kept=is_kept)
         if is_kept:

@@ -105,6 +105,13 @@ def processor_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)  # the id that clock_getcpuclockid returns on Linux
 
 
+def tree_s(pid: int) -> float:
+    """Return the processor time that a running server and its children, ended or running, have used."""
+    children = map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
+    ended_s = sum(map(int, _stat(pid)[13:15])) / os.sysconf("SC_CLK_TCK")
+    return processor_s(pid) + ended_s + sum(map(processor_s, children))
+
+
 def spent_s(pid: int, work: Callable[[], object]) -> float:
     """Return the processor time that a process uses while ``work`` runs."""
     before_s = processor_s(pid)
@@ -122,6 +129,11 @@ def children_s() -> float:
     """Return the processor time of all child processes that have ended."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
+
+
+def forget_peak(pid: int) -> None:
+    """Let `peak_mb` count from now on."""
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
 
 
 def peak_mb(pid: int) -> float:

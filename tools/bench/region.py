@@ -5,11 +5,12 @@ Times are processor time: of the node's process for requests over HTTP, and of t
 
 from __future__ import annotations
 
+import os
 import random
 import shutil
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
 from functools import cache, partial
@@ -17,21 +18,36 @@ from itertools import chain, count, cycle, islice
 from pathlib import Path
 
 from ledger.crypto import SigningKey
+from node.service.folder import NODE_KEY_FILE
 from node.service.node import Node
+from pledger.base.keyfile import read_key_file, write_key_file
 from pledger.client.http_client import HttpClient
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import ask_digest
-from tests.support.agencies import Agency, Nodes, mark, post, wait_for
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, mark, post, wait_for
 from tests.support.memory_ledger import portfolio_of, seed
 from tests.support.nginx import nginx
 from tests.support.operator_commands import founded
+from tests.support.ports import free_ports
 from tests.support.postgres_server import PostgresServer, find_programs
+from tests.support.procedures import send
 from tests.support.region import Region, printed_seed, unit_of
 from tests.support.school import Parent
 from tools.bench import filled, libsodium, report
 from tools.bench.crowd import CrowdResult, OpenedSlip, run_crowd, visit_in_turn
-from tools.bench.measuring import ROUNDS, Measurement, Size, spent_s, wait_until_idle
+from tools.bench.measuring import (
+    ROUNDS,
+    Measurement,
+    SharedRounds,
+    Size,
+    forget_peak,
+    peak_mb,
+    spent_s,
+    tree_s,
+    wait_until_idle,
+)
 from tools.bench.processes import command_s
+from tools.bench.scale import RETURNING
 
 GROWTH_MAX = 1.5
 """Goal for the ratio of the large region to the small."""
@@ -133,15 +149,11 @@ class MeasuredRegion:
         return spent_s(self._pid(), partial(visit_in_turn, url or self._agency.url, slips)) / repeats * 1000
 
     def hours_for(self, parents: int) -> float:
-        with self._behind_nginx() as url:
+        with self._behind_nginx() as (url, _):
             return self.visit(url) / HOUR_MS * parents
 
     def visit_after_grant(self) -> float:
-        pid = self._pid()
-        with HttpClient(self._agency.url) as client:
-            receipt = post(client, self._agency, self._region.grants(2, [next(self._numbers)]))
-        assert isinstance(receipt, bytes), receipt
-        wait_until_idle(pid)
+        self._grant()
         return self.visit(repeats=1)
 
     def visit_after_start(self) -> float:
@@ -203,7 +215,7 @@ class MeasuredRegion:
             partial(command_s, *backup, niceness=10),  # as the timer does
             partial(wait_for, has_entered, "the hourly entry", 600),
         ]
-        with self._behind_nginx() as url:
+        with self._behind_nginx() as (url, _):
             result = run_crowd(url, self._crowd, next_submission, meanwhile=meanwhile)
         report.say(str(result))
         return result
@@ -212,6 +224,55 @@ class MeasuredRegion:
         self._stop()
         stores = ("--log-store", server.new_database(), "--key-store", server.new_database())
         command_s("node", "store", "copy", *stores, "--dir", self._agency.directory)
+
+    @contextmanager
+    def two_readers(self) -> Iterator[dict[int, int]]:
+        """Run two readers, and yield their process ids by port. Their key file gets the real cost."""
+        self._pid()
+        path = self._agency.directory / NODE_KEY_FILE
+        secrets = read_key_file(path, PASSPHRASE)
+        path.unlink()
+        write_key_file(path, self._agency.name, secrets, PASSPHRASE, os.urandom)
+        nodes = Nodes()
+        try:
+            pids = {
+                port: nodes.start(self._agency, "--reader", str(port)).process.pid for port in free_ports(2)
+            }
+            wait_for(lambda: all(_reader_metric(port, "ready") for port in pids), "the readers")
+            yield pids
+        finally:
+            nodes.end()
+
+    def returning_visit(self, server: PostgresServer, readers: Mapping[int, int]) -> dict[str, float]:
+        """Return the milliseconds of each program, including what it does meanwhile without a request."""
+        slips = list(islice(self._visitors, min(REPEATS, self._sizes.parents)))
+
+        def passed_on() -> float:
+            return sum(_reader_metric(port, 'requests_total{outcome="passed_on"}') for port in readers)
+
+        with self._behind_nginx(list(readers)) as (url, nginx_pid):
+            programs = {
+                "the node": [self._pid()],
+                "the readers": list(readers.values()),
+                "PostgreSQL": [server.pid],
+                "nginx": [nginx_pid],
+            }
+            visit_in_turn(url, slips)
+            self._grant()  # a second visit within the hour is noted only if the log has grown
+            passed_before = passed_on()
+            before_s = {name: sum(map(tree_s, pids)) for name, pids in programs.items()}
+            visit_in_turn(url, slips)
+            after_s = {name: sum(map(tree_s, pids)) for name, pids in programs.items()}
+        if passed := passed_on() - passed_before:
+            report.say(f"the readers passed {passed:.0f} requests of returning parents on to the node")
+        return {name: (after_s[name] - before_s[name]) / len(slips) * 1000 for name in programs}
+
+    def _grant(self) -> None:
+        pid = self._pid()
+        with HttpClient(self._agency.url) as client:
+            receipt = post(client, self._agency, self._region.grants(2, [next(self._numbers)]))
+        assert isinstance(receipt, bytes), receipt
+        wait_until_idle(pid)
 
     def _pid(self) -> int:
         """Return the id of the node's process, which is started if it does not run."""
@@ -224,11 +285,14 @@ class MeasuredRegion:
             node.stop()
 
     @contextmanager
-    def _behind_nginx(self) -> Iterator[str]:
+    def _behind_nginx(self, readers: Sequence[int] = ()) -> Iterator[tuple[str, int]]:
+        """Run nginx, and yield its address and process id."""
         folder = self._agency.directory.with_name(f"nginx-{next(self._numbers)}")
         folder.mkdir()
-        with nginx(folder, self._agency.port) as port:
-            yield f"https://127.0.0.1:{port}"
+        with nginx(folder, self._agency.port, readers) as port:
+            pid_file = folder / "nginx.pid"
+            wait_for(lambda: pid_file.exists() and pid_file.read_text(), "nginx's process id")
+            yield f"https://127.0.0.1:{port}", int(pid_file.read_text())
 
     @contextmanager
     def _after_a_busy_hour(self, *, due_in_s: int) -> Iterator[Node]:
@@ -295,9 +359,43 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         stack.callback(server.stop)
         large.move_to(server)
         yield from _crowd_lines(large, sizes, "PostgreSQL")
-        yield Measurement(
-            name="a parent's visit on PostgreSQL, without the server", unit="ms", ours=large.visit
+        yield from _reader_lines(large, server)
+
+
+def _reader_lines(region: MeasuredRegion, server: PostgresServer) -> Iterator[Measurement]:
+    with region.two_readers() as readers:
+        helped = SharedRounds(partial(region.returning_visit, server, readers))
+        alone = SharedRounds(partial(region.returning_visit, server, {}))
+        memory = partial(
+            Measurement,
+            unit="MB",
+            ours=lambda: max(map(peak_mb, readers.values())),
+            goal=120,
+            at_least=False,
+            rounds=1,
         )
+        yield memory(name="most memory of a reader while it starts and unlocks the keys")
+        for pid in readers.values():
+            forget_peak(pid)
+        for program, goal in (("the node", 0.03), ("PostgreSQL", None), ("nginx", None)):
+            yield Measurement(
+                name=f"{RETURNING}{program}",
+                unit="ms",
+                ours=helped.figure(program),
+                reference=alone.figure(program),
+                reference_name="no readers",
+                goal=goal,
+                at_least=False,
+            )
+        yield Measurement(name=f"{RETURNING}the readers", unit="ms", ours=helped.figure("the readers"))
+        yield memory(name="most memory of a reader while it answers")
+
+
+def _reader_metric(port: int, name: str) -> float:
+    with HttpClient(f"http://127.0.0.1:{port}") as client:
+        lines = client.run(send("GET", "/metrics")).body.decode().splitlines()
+    [value] = [line.split()[-1] for line in lines if line.startswith(f"pledger_reader_{name} ")]
+    return float(value)
 
 
 def _command_lines(scratch: Path, sizes: Sizes) -> Iterator[Measurement]:

@@ -1,13 +1,15 @@
-"""Computes the tables of docs/SCALE.md from measured figures: backups, audits, and a whole country."""
+"""Computes the tables of docs/SCALE.md from measurements: readers, backups, audits, and a whole country."""
 
 from __future__ import annotations
 
+import math
 import statistics
 import sys
 from collections.abc import Callable, Sequence
 
 from ledger.verify.fast_path import AHEAD_MAX
 from pledger.base.workers import TASK_BUNDLES
+from pledger.protocol.environment import HOUR_MS
 from tools.bench import report
 from tools.bench.measuring import Result
 
@@ -24,10 +26,36 @@ REGION_RECORDS = 55_000_000
 """Records that a region collects in these years."""
 CORE_RUB, DISK_GB_RUB, OBJECT_GB_RUB = 800, 12, 2
 """Assumed monthly rent in roubles: a core with 4 GB of memory, a GB of fast disk, a GB of object storage."""
+PARENTS = 1_000_000
+RUSH_HOURS = 4
+RETURNING = "a returning parent, 200 marks, two readers: "
+"""How the region's lines about readers begin. The name of a program follows."""
+
+
+def publish_readers(results: Sequence[Result], *, is_kept: bool) -> None:
+    """Print what a million parents need. With ``is_kept``, write it into docs/SCALE.md too."""
+    programs = {
+        result.work.name.removeprefix(RETURNING): result
+        for result in results
+        if result.work.name.startswith(RETURNING)
+    }
+    helped_ms = {name: statistics.median(result.ours) for name, result in programs.items()}
+    alone_ms = {name: statistics.median(result.reference or [0]) for name, result in programs.items()}
+    cores = {name: _hours(visit_ms) / RUSH_HOURS for name, visit_ms in helped_ms.items()}
+    lines = [
+        f"Computed: {PARENTS:,} returning parents in {RUSH_HOURS} hours need at least "
+        f"**{math.ceil(sum(cores.values()))} cores**. "
+        f"Without readers, the node would be busy for {_hours(alone_ms['the node']):.1f} hours.",
+        "",
+        "| | measured: ms a visit, no readers | measured: ms a visit, two readers | computed: busy cores |",
+        "|---|---:|---:|---:|",
+        *(f"| {name} | {alone_ms[name]:.1f} | {helped_ms[name]:.1f} | {cores[name]:.2f} |" for name in cores),
+    ]
+    _publish("readers", lines, is_kept=is_kept)
 
 
 def publish(results: Sequence[Result], *, is_kept: bool) -> None:
-    """Print both tables. With ``is_kept``, write them into docs/SCALE.md too."""
+    """Print the other two tables. With ``is_kept``, write them into docs/SCALE.md too."""
 
     def measured(beginning: str) -> float:
         [result] = [result for result in results if result.work.name.startswith(beginning)]
@@ -38,10 +66,19 @@ def publish(results: Sequence[Result], *, is_kept: bool) -> None:
         ("scale", "in one year", _country(measured)),
     ):
         lines = [f"| {name} | {value} |" for name, value in rows.items()]
-        text = "\n".join([f"| {head} | |", "|---|---:|", *lines])
-        sys.stdout.write(f"\n{text}\n")
-        if is_kept:
-            report.write_into("SCALE.md", marker, text)
+        _publish(marker, [f"| {head} | |", "|---|---:|", *lines], is_kept=is_kept)
+
+
+def _publish(marker: str, lines: Sequence[str], *, is_kept: bool) -> None:
+    text = "\n".join(lines)
+    sys.stdout.write(f"\n{text}\n")
+    if is_kept:
+        report.write_into("SCALE.md", marker, text)
+
+
+def _hours(visit_ms: float) -> float:
+    """Return the processor time for a visit by each of the `PARENTS`."""
+    return PARENTS * visit_ms / HOUR_MS
 
 
 def _limits(measured: Callable[[str], float]) -> dict[str, str]:
