@@ -14,15 +14,17 @@ from unittest import mock
 import pytest
 from nacl import bindings
 
+from ledger import crypto
 from node.own_log import sequencer
 from node.store import log_state
 from node.store.sqlite import SqliteDatabase
 from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.messages import Request, Response
-from pledger.protocol.submission import Submission
+from pledger.protocol.submission import Submission, open_by_any
 from tests.support.agencies import mark
 from tests.support.eras import Era
 from tests.support.forking_nodes import OWNER, fork_with, mend, take
+from tests.support.memory_ledger import seed
 from tests.support.region import Region
 from tests.support.school import School, opened
 from tests.support.virtual_network import Net, Peer, net_of
@@ -87,6 +89,15 @@ def test_a_commit_checks_each_signature_once_and_shares_hops_and_statements(
     assert cost.signatures == entries
     assert cost.hops <= 2
     assert cost.statements <= {1: 47, 2: 60}[era.number]
+
+
+def test_the_present_sealing_key_is_tried_first() -> None:
+    seeds = [seed("present"), seed("earlier")]
+    for tries, secret in enumerate(seeds, 1):
+        sealed = crypto.seal(crypto.Sealed.REQUEST, crypto.sealing_public_key(secret), b"text")
+        with mock.patch.object(crypto, "open_sealed", wraps=crypto.open_sealed) as opening:
+            assert open_by_any(crypto.Sealed.REQUEST, seeds, sealed) == b"text"
+        assert opening.call_count == tries
 
 
 def test_a_visit_makes_no_statement_for_each_entry(school: School, era: Era) -> None:

@@ -8,7 +8,7 @@ because the thief of a registrar's key may have signed it.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 
 from ledger.governance.authorization import EARLY_DAYS, PlacedGrant, valid_grants
 from ledger.governance.events import parse_scope
@@ -23,11 +23,12 @@ from pledger.protocol.organisation import Organisation
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Organisations:
-    """Finds the registered names of this agency's schools and issuers."""
+    """Finds the registered names of this agency's schools and issuers, for a single request."""
 
     sequencer: Sequencer
     bodies: BodyStore
     grants: GrantIndex
+    _found: dict[tuple[str, About | None], Organisation] = field(default_factory=dict)
 
     def of_unit(self, unit: str) -> Organisation:
         """Return the name and contact details of a school or issuer, from its newest grant."""
@@ -76,6 +77,11 @@ class Organisations:
         return self.grants.newest_scope(mark, self.sequencer.state.authority)
 
     def _organisation(self, unit: str, signed_as: About | None) -> Organisation:
+        if (unit, signed_as) not in self._found:
+            self._found[unit, signed_as] = self._find(unit, signed_as)
+        return self._found[unit, signed_as]
+
+    def _find(self, unit: str, signed_as: About | None) -> Organisation:
         registered_by = self.of_agency(self.sequencer.origin.agency).registered_by
         scope = self._newest_scope(mark_of(unit))
         if scope is None or scope.about is None:

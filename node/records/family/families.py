@@ -460,10 +460,8 @@ class Families:
             self.access.sequencer.state.authority.roster,
             self.access.contents.record_schema.kinds,
         )
-        purposes = {
-            purpose: [name for name, kind in kinds.items() if purpose in _purposes_outside(kind)]
-            for purpose in PURPOSES
-        }
+        outside = {name: _purposes_outside(kind) for name, kind in kinds.items()}
+        purposes = {purpose: [name for name in kinds if purpose in outside[name]] for purpose in PURPOSES}
         return {
             "agencies": list(roster.agencies) if roster else [],
             "purposes": {purpose: names for purpose, names in purposes.items() if names},

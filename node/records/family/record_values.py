@@ -35,6 +35,7 @@ class RecordValues:
     ) -> None:
         """Look up ``records`` in the log. ``versions`` are the roster versions that decide the retention."""
         self._access = access
+        self._organisations = access.organisations
         self._portfolio = portfolio
         self._versions = versions
         pupil = records[0].pseudonym if records else None
@@ -86,7 +87,7 @@ class RecordValues:
             author = {"role": "system", "school": ""}
         else:
             day = entry.leaf.day
-            by = self._access.organisations.of_entry(entry, record)
+            by = self._organisations.of_entry(entry, record)
             author = self._role_and_unit(entry.leaf.header.author, record, day)
         last = retention.last_day(self._versions, record, day)
         return {
@@ -137,4 +138,5 @@ def merge_alike(values: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 def _differences(first: dict[str, Any], later: dict[str, Any]) -> dict[str, Any]:
     """Return the fields in which ``later`` differs from ``first``, with None for a field that it lacks."""
-    return {name: later.get(name) for name in first | later if first.get(name) != later.get(name)}
+    all_fields = dict.fromkeys(first) | later
+    return {name: value for name, value in all_fields.items() if value != first.get(name)}

@@ -205,7 +205,7 @@ class Pupils:
 
     def _with_entries(self, records: Sequence[Record]) -> list[StoredRecord]:
         entry_ids = self._bodies.entries_of({record.hash for record in records})
-        return [StoredRecord(record=record, entry_id=entry_ids[record.hash]) for record in records]
+        return [StoredRecord(record, entry_ids[record.hash]) for record in records]
 
     def _identity_tag(self, record: Record) -> bytes:
         """Compute the keyed hash of the fact that a record states: pupil, kind and identifying fields."""

@@ -48,7 +48,7 @@ from ledger.verify.report import BodyState
 from node.records.store import erasures, lost_keys
 from node.records.store.datakeys import SLOT_BITS, TAG_BYTES, DataKey, KeyAbsence, KeyStore
 from node.records.store.erasures import ErasureJournal
-from node.records.store.pupil_summaries import Summaries, unlock_each
+from node.records.store.pupil_summaries import Summaries, unlock_stored
 from node.records.store.record_compression import lengthen, shorten_each
 from node.store.database import Database, Schema, batches, prefix_of
 
@@ -859,7 +859,7 @@ class BodyStore:
         return key if isinstance(key, KeyAbsence) else self._unlock(key, sealed)
 
     def _unlock(self, key: bytes, sealed: bytes) -> Body:
-        return split_body(unlock_each(self._database.path, [(key, _ZERO_NONCE + sealed)])[0])
+        return split_body(unlock_stored(self._database, key, _ZERO_NONCE + sealed))
 
     def _open_scope(self, number: int, sealed: bytes) -> bytes | None:
         """Decrypt the stored text of a granted right; return None if its key is gone."""
@@ -869,15 +869,14 @@ class BodyStore:
 
 def read_scope_openings(database: Database, key_store: KeyStore, commitments: Set[bytes]) -> list[bytes]:
     """Decrypt these granted rights if their data keys exist. Unlike a `BodyStore`, this writes nothing."""
-    locked = [
-        (key, _ZERO_NONCE + sealed)
+    return [
+        split_body(unlock_stored(database, key, _ZERO_NONCE + sealed)).owner
         for marks, some in batches(sorted(commitments))
         for number, sealed in database.rows(
             f"SELECT data_key, sealed FROM scope WHERE commitment IN ({marks})", some
         )
         if isinstance(key := key_store.key(number), bytes)
     ]
-    return [split_body(body).owner for body in unlock_each(database.path, locked)]
 
 
 def _encrypt_each(
