@@ -17,12 +17,14 @@ from pledger.sheets import formats, reader
 from tests.support import ports
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
+from tests.support.eras import era
 from tests.support.home_folder import empty_home
 from tests.support.postgres_server import place, postgres
 from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
 from tests.support.unforeseen import nothing_unforeseen, unforeseen
 
 __all__ = [
+    "era",
     "fetched_tweetnacl",
     "nodes",
     "nothing_unforeseen",

@@ -6,14 +6,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import found_agencies
-from tests.support.eras import era
 from tests.support.memory_folder import tmp_path
 from tests.support.school import office, parent, school
 from tests.support.shares import region
 from tests.support.staff_requests import LocalAgency
 from tests.support.virtual_network import Net, net_of
 
-__all__ = ["era", "office", "parent", "region", "school", "tmp_path"]
+__all__ = ["office", "parent", "region", "school", "tmp_path"]
 
 
 @pytest.fixture

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 from dataclasses import dataclass
 
 import pytest
@@ -11,8 +12,10 @@ from node.directory.opening_file import save_era_opening
 from node.reconcile import repair
 from node.service.folder import NODE_KEY_FILE
 from pledger.base.keyfile import read_key_file, write_key_file
-from tests.support.agencies import PASSPHRASE
-from tests.support.memory_ledger import key, seed
+from tests.support.agencies import PASSPHRASE, Agency, Nodes
+from tests.support.forked_logs import reopened
+from tests.support.memory_ledger import Log, key, seed
+from tests.support.rest import at_rest
 from tests.support.staff_requests import LocalAgency
 
 
@@ -29,17 +32,33 @@ class Era:
         agency = local.agency
         node = local.node
         path = agency.directory / NODE_KEY_FILE
-        secrets = {**read_key_file(path, PASSPHRASE), "log.2": seed("log.2")}
+        secrets = {**read_key_file(path, PASSPHRASE), "log.2": seed(f"{agency.name} log.2")}
         path.unlink()
         write_key_file(path, agency.name, secrets, PASSPHRASE, os.urandom)
         node.own.keyring.add(secrets)
-        changes = repair.EraChanges(log_key=key("log.2").public_key, reason_code="key_lost")
+        changes = repair.EraChanges(log_key=key(f"{agency.name} log.2").public_key, reason_code="key_lost")
         state = node.own.sequencer.state
         planned = repair.plan(node.witnessing.cosignature_history, state.origin, state.hour, changes)
         opening = repair.sign_draft(repair.format_draft(planned), key(f"{agency.name} root"))
         save_era_opening(agency.directory, opening)
         assert node.eras.look_for_opening() and node.eras.open_waiting_era()
         assert node.own.origin.era == self.number
+
+    def begin_stopped(self, agency: Agency) -> None:
+        """Do what `begin` does, for an agency whose node is not running."""
+        with closing(agency.node()) as node:
+            self.begin(LocalAgency(agency, node))
+
+    def begin_served(self, agency: Agency, nodes: Nodes) -> None:
+        """Do what `begin` does, for the agency that ``nodes`` has served last."""
+        if self.number > 1:
+            nodes.served[-1].stop()
+            self.begin_stopped(agency)
+            at_rest([nodes.serve(agency)])
+
+    def continuing(self, log: Log) -> Log:
+        """Return this era of a log in memory."""
+        return log if self.number == 1 else reopened([log], hour=log.state.hour, reason_code="key_lost")
 
 
 @pytest.fixture(params=[1, 2], ids="era{}".format, scope="module")

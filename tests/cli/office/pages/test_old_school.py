@@ -15,6 +15,7 @@ from ledger.records.record import Record, parse_record
 from pledger.workspace.store.encrypted import SealedStore
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.eras import Era
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 from tools.bench.school_years import CLASS_SIZE, SUBJECTS, YEAR, enrol, local_id
@@ -32,13 +33,15 @@ def marks_file(clerk: Clerk, year: int) -> Path:
     return clerk.file(f"{year}.csv", head + "".join(rows))
 
 
-def school(folder: Path, nodes: Nodes, years: int) -> Clerk:
+def school(folder: Path, nodes: Nodes, years: int, era: Era) -> Clerk:
     """Return the clerk of a school that has enrolled its pupils and recorded marks in each of some years."""
     agency = found_agencies(folder / "agencies", ["district"])["district"]
     nodes.serve(agency)
     grant(agency, "clerk")
     clerk, first = clerk_of(agency, folder / "clerk"), YEAR - years + 1
     for year in range(first, YEAR + 1):
+        if year == YEAR:
+            era.begin_served(agency, nodes)
         with at_work(clerk) as session:
             enrol(session, PUPILS, f"{year}-09-01", is_first=year == first)
         clerk.type("import", "--yes", marks_file(clerk, year))
@@ -98,9 +101,9 @@ def counts(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
 @pytest.mark.slow
 def test_only_a_pupil_s_own_history_grows_with_the_years(
-    tmp_path: Path, nodes: Nodes, counts: Counter[str]
+    tmp_path: Path, nodes: Nodes, counts: Counter[str], era: Era
 ) -> None:
-    young, old = (costs(school(tmp_path / str(years), nodes, years), counts) for years in (2, 4))
+    young, old = (costs(school(tmp_path / str(years), nodes, years, era), counts) for years in (2, 4))
     (young_rows, young_records), (old_rows, old_records) = young.pop("pupil"), old.pop("pupil")
     assert old == young
     assert (old_rows - young_rows, old_records - young_records) == (2 * 2, 2 * (1 + len(TAUGHT)))
