@@ -3,7 +3,7 @@
 /* global coverHeading, wordmark -- frame.js */
 /* global disc, el, flat, grouped, note, row, section, soft, unique -- parts.js */
 /* global achievementRow, bySubject, colouring, columnHead, columnOf, columnsOf, columnTitle, isAchievement, markText,
-   newestFirst, organisationTitle, scanComparison, studyYearText, whereabouts -- records.js */
+   newestFirst, organisationTitle, studyYearText, whereabouts -- records.js */
 /* global marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */
 /* global capital, dayText, t, titleOf, yearText -- words.js */
 /* exported certificate */
@@ -18,14 +18,7 @@ function certificate(reading, extra = {}) {
   const organisations = organisationsOf(reading);
   const colourOf = colouring(organisations);
   const achievements = flat(reading.parts.map((part) => part.records.filter(isAchievement))).sort(newestFirst);
-  const drawn = (record) => {
-    const {evidence_hash} = record.fields;
-    return achievementRow(record, {
-      colour: colourOf(record.by),
-      isFull: true,
-      more: evidence_hash && scanComparison(evidence_hash)
-    });
-  };
+  const drawn = (record) => achievementRow(record, {colour: colourOf(record.by), isFull: true});
   const authors = organisations.map((organisation) => authorRow(organisation, colourOf));
   const years = yearsOf(reading).reverse();
   // On paper the marks come first. There the table has most room, so it is not moved to the next sheet.

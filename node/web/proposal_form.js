@@ -1,7 +1,6 @@
 // Asks for an achievement and a photo of its diploma. `proposals.js` sends them to the school.
 
 /* global WORDS -- page.py */
-/* global save -- files.js */
 /* global busy, coverHeading, Wrong -- frame.js */
 /* global redraw, toHome -- navigation.js */
 /* global button, el, field, formOf, heading, icon, link, paragraphs, soft, typedIn, unique -- parts.js */
@@ -10,7 +9,7 @@
 /* global LEVELS, levelText -- records.js */
 /* global childName, schoolOf -- slips.js */
 /* global dayText, has, n, t, titleOf, translated -- words.js */
-/* exported newProposal, proposalForm, savePhoto */
+/* exported newProposal, proposalForm */
 
 // The fields that a proposal can have, with the lengths of the shipped record schemas. The clerk checks the wording.
 const PROPOSAL_FIELDS = {
@@ -158,22 +157,13 @@ function photoCard(draft) {
   }
   const turn = link(t("Rotate"), () => show(draft.picture, draft.turns + 1, "rotate"));
   turn.id = "rotate";
-  const choices = [
-    el("label", {class: "another"}, input, t("Use another photo")),
-    turn,
-    link(t("Save this copy"), () => savePhoto(draft.photo))
-  ];
+  const another = el("label", {class: "another"}, input, t("Use another photo"));
   return el(
     "div",
     {class: "card pad stack with-photo field"},
     el("b", {}, t("Can you read the text in the photo?")),
     el("img", {src: draft.photo.address, alt: t("Photo of the diploma")}),
     advice,
-    el("p", {class: "row"}, choices)
+    el("p", {class: "row"}, another, turn)
   );
-}
-
-// Only this very file passes "Compare your copy" later.
-function savePhoto({bytes}) {
-  save("diploma.jpg", bytes);
 }

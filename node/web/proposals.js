@@ -1,10 +1,10 @@
 // Sends proposals to the school's desk, shows what became of them, and takes them back (PROTOCOL.md, "Proposals").
 
 /* global Wrong -- frame.js */
-/* global back, done, goHome, sure, to -- navigation.js */
+/* global done, sure, to -- navigation.js */
 /* global ask, Problem, unlessRefused -- nodes.js */
 /* global button, buttons, disc, el, facts, flat, heading, icon, note, paragraphs, row, section, soft -- parts.js */
-/* global newProposal, proposalForm, savePhoto -- proposal_form.js */
+/* global newProposal, proposalForm -- proposal_form.js */
 /* global encode, hex, seal -- protocol.js */
 /* global recordPage, valueText -- record_page.js */
 /* global SEALED_ROOM, openPadded, sealPadded -- secrets.js */
@@ -184,18 +184,11 @@ async function sendProposal(slip, {kind, photo, replaces}, fields) {
   }
   // If the earlier proposal cannot be removed, it stays in the list, where the family can remove it.
   if (replaces) await destroyProposal(slip, replaces).catch(() => null);
-  goHome(() => [
-    heading(t("Your proposal is sent")),
-    paragraphs(
-      t("{school} will check it, and may ask to see the original. Its answer will appear in the portfolio.", {
-        school: schoolOf(slip)
-      }),
-      t(
-        "This page does not keep the photo. Save a copy if you may need to show later which document the record is based on."
-      )
-    ),
-    buttons(button(t("Save this copy"), () => savePhoto(photo))),
-    back()
+  done(() => [
+    t("Your proposal is sent"),
+    t("{school} will check it, and may ask to see the original. Its answer will appear in the portfolio.", {
+      school: schoolOf(slip)
+    })
   ]);
 }
 

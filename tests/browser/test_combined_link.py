@@ -18,7 +18,6 @@ from tests.browser.county import (
     ABOUT,
     DIGITS,
     NAME,
-    SCAN,
     TITLES,
     County,
     CountySlip,
@@ -114,7 +113,7 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         phone.press(say("Show the records"), NAME)
         add(club, format_seed(club.seed))
         add(music, f"Look: {music.address.replace('#', '%23')}.")
-        assert phone.texts(".highlights .result") == ["Gold, Best in School", "2nd place", "Distinction"]
+        assert phone.texts(".latest .result") == ["Gold, Best in School", "2nd place", "Distinction"]
         assert all(title in phone.text for title in (SCHOOL, CLUB, MUSIC)) and "school-1" not in phone.text
         judge()
         phone.press(say("Share or print"), say("What do you want to show?"))
@@ -359,28 +358,6 @@ def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
     with phone.speaking("de"):
         assert verdict(phone, address) == ("green", GREEN)
     assert phone.complaints(but=["404"]) == []
-
-
-def test_a_file_is_compared_with_the_scan_on_both_pages(
-    phone: Browser, county: County, tmp_path: Path
-) -> None:
-    def compare() -> None:
-        for content, said in (
-            (SCAN + b"!", "Your file differs from the one that was attached to the record."),
-            (SCAN, "Your file is identical to the one that was attached to the record."),
-        ):
-            path = tmp_path / f"{len(content)}.pdf"
-            path.write_bytes(content)
-            phone.one("[type=file]").send_keys(str(path))
-            phone.wait_text(said)
-
-    club = county.slip("sport")
-    enter(phone, club)
-    phone.press_row("2nd place", "2nd place")
-    compare()
-    assert phone.accessibility_faults() == []
-    checked(phone, club.check_address())
-    compare()
 
 
 def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tmp_path: Path) -> None:

@@ -116,12 +116,12 @@ class Family:
         self.set_day(DAY)
 
     def send(self) -> bytes:
-        """Send the form, and return the copy of the photo that the page saves."""
+        """Send the form, and return the photo as the page has shrunk it."""
+        shown = "document.querySelector('.with-photo img').src.split(',')[1]"
+        photo = bytes.fromhex(self.phone.run(f"return hex(withoutMetadata(fromBase64url({shown})))"))
+        assert self.phone.texts(".with-photo button") == [self.say("Rotate")]
         self.press(SEND, SENT)
-        self.press("Save this copy")
-        saved = self.phone.saved("diploma.jpg")
-        photo = saved.read_bytes()
-        saved.unlink()
+        assert self.phone.buttons == [self.say("Back")]
         self.press("Back", NAME)
         return photo
 
@@ -141,7 +141,6 @@ def family_without_desk(browser: Browser, tmp_path: Path, nodes: Nodes) -> Famil
     nodes.serve(agency)
     clerk = enrolled_at(agency, tmp_path / "clerk")
     browser.resize(PHONE)
-    browser.save_to(tmp_path)
     return Family(browser, slips_of(clerk, "7a-01")[0].open(), clerk, tmp_path)
 
 
@@ -211,6 +210,7 @@ def test_a_diploma_goes_from_the_phone_to_the_certificate(
     window.browser.wait(lambda: window.browser.run("return document.querySelector('main img').naturalWidth"))
     window.browser.one("[name=seen]").click()
     window.click(say("Check it"))
+    assert sha256(photo).hexdigest()[:8] not in window.browser.text
     window.click(say("Sign"))
     [award] = live_records(family.clerk, "contest_award")
     evidence = sha256(photo).hexdigest()
@@ -220,13 +220,12 @@ def test_a_diploma_goes_from_the_phone_to_the_certificate(
     family.open()
     assert family.states == ["recorded"]
     phone.press_row(TITLE, RESULT)
+    assert not phone.texts("[type=file]") and evidence[:8] not in phone.text
     family.press("Share or print", "What do you want to show?")
     family.press("Make the link", "Your link is ready")
     with phone.speaking(language):
         assert checked(phone, phone.one(".address").text) == NAME
-    (family.folder / "copy.jpg").write_bytes(photo)
-    phone.one("[type=file]").send_keys(str(family.folder / "copy.jpg"))
-    phone.wait_text(say("Your file is identical to the one that was attached to the record."))
+    assert not phone.texts("[type=file]"), "the family's own photo would fail a comparison"
     assert phone.texts(".verdict.good") and phone.overflow() == 0
     paper = printed(phone)
     assert len(paper.sheets) == 1 and all(map(paper.contains, (NAME, TITLE, RESULT)))

@@ -150,12 +150,11 @@ def _make_and_print(
 @routes.get("print/{printing}", kept_as("printing", PrintJob))
 def show_sheets(office: Office, request: PageRequest, printing: PrintJob) -> Answer:
     """Show the sheets for families, which the office keeps in memory."""
-    languages = family_languages(office.view().record_schema)
     return page(
         "print.html",
         printing=printing,
         name=request.text("printing"),
-        languages=languages,
+        paper_language=family_languages(office.view().record_schema)[0],
         details_command=_details_command(office),
     )
 

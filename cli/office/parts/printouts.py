@@ -1,7 +1,6 @@
 """Builds the pages that are printed for families: slips, confirmations of requests, and blank forms.
 
-In a Russian ledger each page is in Russian with the English text below, because the reader's language is not
-known. In other ledgers the pages are in English.
+The pages are in the language of the ledger, whichever language the office is set to.
 """
 
 from __future__ import annotations

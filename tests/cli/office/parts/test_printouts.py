@@ -76,7 +76,7 @@ def drawn(text: str) -> str:
         today=TODAY,
         school=Organisation(title=text, town=text, telephone=text),
     )
-    return draw("sheets.html", {"sheets": sheets_with(text), "office": office})
+    return draw("sheets.html", {"sheets": sheets_with(text), "office": office, "paper_language": "ru"})
 
 
 def test_the_half_with_the_code_is_complete_in_itself() -> None:
@@ -91,7 +91,7 @@ def test_the_half_with_the_code_is_complete_in_itself() -> None:
         "<img",
     ):
         assert text in kept
-    assert "Никому не сообщайте эти 16 цифр · Never tell anyone these 16 digits" in kept
+    assert "Никому не сообщайте эти 16 цифр</b>" in kept
 
 
 def test_no_value_becomes_part_of_the_page() -> None:
