@@ -24,8 +24,9 @@ function certificate(reading, extra = {}) {
   // On paper the marks come first. There the table has most room, so it is not moved to the next sheet.
   const sections = [
     el("section", {}, marksSection(years)),
-    el("section", {class: "achievements"}, section(t("Achievements"), achievements.map(drawn))),
-    el("section", {class: "authors"}, section(t("Who recorded this"), authors), issuer && signatureLines())
+    achievements.length > 0 &&
+      el("section", {class: "achievements"}, section(t("Achievements"), achievements.map(drawn))),
+    el("section", {class: issuer ? "authors signatures" : "authors"}, section(t("Who recorded this"), authors), issuer && signatureLines())
   ];
   return {
     title: t("Record of achievement"),

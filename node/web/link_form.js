@@ -73,7 +73,8 @@ function linkForm(draft) {
   const days = lastDays(first.seen.today);
   const read = () => {
     const {elements} = form;
-    draft.ticked = Array.from(form.querySelectorAll(":checked[name=choice]"), (input) => input.value);
+    draft.ticked = boxes.filter((box) => box.checked).map((box) => box.value);
+    everything.checked = boxes.length > 0 && boxes.every((box) => box.checked);
     Object.assign(draft, {label: elements.label.value, until: elements.until.value});
     form.querySelectorAll("[data-slip]").forEach((input) => (draft.names[input.dataset.slip] = input.value));
   };
@@ -84,6 +85,7 @@ function linkForm(draft) {
   };
   const host = {agency: first.seen.about.registered_by, host: hostOf(first.node.url)};
   const content = [
+    el("div", {class: "card"}, choice("checkbox", "everything", "1", el("b", {}, t("All marks and achievements")))),
     slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
     field("label", t("Who is the link for?"), t("Only you see this label."), {
       type: "text",
@@ -113,9 +115,13 @@ function linkForm(draft) {
     )
   ];
   const form = formOf(content, t("Make the link"), withPlan(makeLink), button(t("Show nothing"), toHome));
+  const boxes = Array.from(form.querySelectorAll("[name=choice]"));
+  const {everything} = form.elements;
+  everything.addEventListener("change", () => boxes.forEach((box) => (box.checked = everything.checked)));
   form.addEventListener("change", read);
   form.elements.until.value = draft.until || days[2];
-  form.querySelectorAll("[name=choice]").forEach((input) => (input.checked = draft.ticked.includes(input.value)));
+  boxes.forEach((box) => (box.checked = draft.ticked.includes(box.value)));
+  read();
   form.querySelectorAll("details").forEach((details) => (details.open = Boolean(details.querySelector(":checked"))));
   return {
     title: t("Share or print"),

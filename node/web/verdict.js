@@ -5,7 +5,7 @@
 
 /* global agencyTitle -- nodes.js */
 /* global el, flat, grouped, link, note, paragraphs, soft, unique -- parts.js */
-/* global isAchievement, isMark, organisationKey, organisationTitle -- records.js */
+/* global isAchievement, isMark, organisationKey, organisationTitle, soleAgencyText -- records.js */
 /* global isSameName -- secrets.js */
 /* global dateText, n, t, translated, yearText -- words.js */
 /* exported marksCountText, organisationsOf, verdict, yearsOf */
@@ -110,6 +110,7 @@ function verdict(reading) {
     missing,
     paragraphs(
       oneChild || (!found.length && t("The records were made under the name shown above.")),
+      soleAgencyText(),
       reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})
     ),
     reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again)
@@ -120,5 +121,5 @@ function verdict(reading) {
     el("strong", {}, t("Please note")),
     missing.map((text) => text.cloneNode(true))
   );
-  return [onScreen, el("div", {class: "paper"}, found.length > 0 && onPaper, soft(oneChild))];
+  return [onScreen, el("div", {class: "paper"}, found.length > 0 && onPaper, soft(oneChild), soft(soleAgencyText()))];
 }

@@ -13,7 +13,7 @@ from pledger.i18n import Language
 from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeWindow, Sit, open_window
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, enrolled_clerk
+from tests.support.clerks import Clerk, Computer, enrolled_clerk
 
 OF_2017 = """
 if (crypto.subtle) {
@@ -51,11 +51,13 @@ def sit(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Sit]:
     """
     shared = list[Browser]()
 
-    def window(clerk: Clerk, language: Language, **options: Any) -> OfficeWindow:
+    def window(clerk: Computer, language: Language, **options: Any) -> OfficeWindow:
         if language == "en" and not shared:
             shared.append(request.getfixturevalue("chromium"))
             options["browser"] = shared[0]
-        return stack.enter_context(open_window(clerk, tmp_path / f"{clerk.name} window", language, **options))
+        return stack.enter_context(
+            open_window(clerk, tmp_path / f"{clerk.home.name} window", language, **options)
+        )
 
     with ExitStack() as stack:
         yield window

@@ -15,6 +15,7 @@ from tests.browser.office_window import Sit, every_page, start_office
 from tests.support.agencies import DEADLINE_S, Nodes, found_agencies
 from tests.support.canaries import found_in
 from tests.support.clerks import RESULTS, Clerk, other_marks
+from tests.support.lone_school import VERA, lone_school
 from tests.support.office_client import OfficeClient
 from tests.support.ports import free_ports
 from tests.support.staff_workspace import PASSPHRASE
@@ -150,6 +151,17 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     answer(browser, "subject_result", "q1", "2024/2025", "ru5")
     window.click("Принять предложенное")
     assert judged(browser) == {}
+
+
+@pytest.mark.long
+def test_every_page_of_a_school_with_six_imported_years_passes(
+    tmp_path: Path, nodes: Nodes, sit: Sit
+) -> None:
+    window = sit(lone_school(tmp_path, nodes), "ru")
+    window.unlock()
+    window.find(VERA)
+    assert judged(window.browser) == {}
+    assert {path: faults for path in every_page(window) if (faults := judged(window.browser))} == {}
 
 
 def test_a_node_s_own_pages_can_be_read_by_everybody(browser: Browser, tmp_path: Path, nodes: Nodes) -> None:

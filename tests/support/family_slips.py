@@ -71,7 +71,7 @@ class HeldSlip:
             status = client.run(fetch_json("/v1/status"))
         number = draw_digits(os.urandom)
         home = bytes.fromhex(status["ledger_id"]), status["agency"]
-        return self.ask("allow", terms.arguments(number, *home, consent_text(terms)))["record"], number
+        return self.ask("allow", terms.arguments(number, *home, consent_text(terms, {})))["record"], number
 
 
 def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:

@@ -14,12 +14,12 @@ from cli.office.pages.slips import PrintJob
 from cli.office.parts.fields import format_value
 from cli.office.parts.printouts import PrintedSheet, blank_form, wish_sheet
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, path_of
-from cli.office.web.render import day
+from cli.office.web.render import day, title_in
 from cli.office.web.routes import Job, Routes
 from cli.office.web.state import Office
 from ledger.records.requests import PAPER
 from ledger.schema.record_types import school_year
-from ledger.sentence import Sentence
+from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.spoken import spoken
@@ -98,7 +98,9 @@ def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 
 def _request_text(act: Mapping[str, Any], view: WorkspaceView, pupil: Pupil) -> str:
     """Describe a family's earlier request in a line, beginning with the target record, if any."""
-    fields = act["fields"]
+    fields = dict(act["fields"])
+    if "recipient" in fields:
+        fields["recipient"] = title_in(fields["recipient"], view.workspace.agency_titles())
     about = [
         line for signed, _, line in rows_about(view, pupil) if signed.record.hash == _target_record(fields)
     ]
@@ -125,6 +127,9 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     arguments = _arguments(office, session, view, request, pupil, name)
     number = arguments.pop("number", "")
     sentences = sentences_for_family(session, name, arguments, number)
+    about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
+    if about:
+        sentences.append(joined("", [about]))
     slip = find_slip(session, pupil, request.text("slip"))
     signed = {"scan": scan.sha256, "signed_on": request.text("signed_on"), "slip": slip}
 
@@ -132,7 +137,6 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
         return _go_to_print(office, pupil, wish_sheet(session, pupil, sentences, made), made)
 
-    about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
     rows = [(title, "", about) if about else (say("The family's request"), "", translated(sentences[0]))]
     if slip:
         rows.append((say("Signed by"), "", translated(describe_signer(slip))))
@@ -176,7 +180,6 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
 
 def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
     view, today = office.view(), office.today
-    others = sorted({*view.workspace.rosters()[-1].agencies} - {view.workspace.settings.agency})
     return pupil_page(
         "wish.html",
         pupil,
@@ -186,7 +189,7 @@ def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, ti
         last_day=today + datetime.timedelta(days=365),
         kinds=erasable(view.record_schema) if name == "erase" else written_by_hand(view.record_schema),
         years=[school_year(today.replace(year=today.year - ago, day=1)) for ago in range(YEARS)],
-        agencies=others,
+        agencies=view.workspace.rosters()[-1].titles,
         purposes=OUTSIDE,
         records=[row for row in rows_about(view, pupil) if row[0].is_live and row[2]],
         reasons=REASONS,

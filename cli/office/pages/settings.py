@@ -53,7 +53,8 @@ def show_keys(office: Office, request: PageRequest) -> Job:
     rows = {granted._replace(until=0): granted for granted in rights}.values()  # list a renewed right once
     own = session.signer.public_key
     schools = sorted({granted.unit for granted in rows if granted.key == own})
-    return page("keys.html", rows=[(row, day_of(row.until)) for row in rows], own=own, schools=schools)
+    names = {colleague.key: colleague.name for colleague in office.view().colleagues.all} | {own: say("you")}
+    return page("keys.html", rows=[(row, day_of(row.until)) for row in rows], names=names, schools=schools)
 
 
 @routes.post("quit", is_free=True, is_quick=True)

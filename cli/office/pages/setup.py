@@ -80,10 +80,9 @@ def show_key(office: Office, request: PageRequest) -> Answer:
 
 
 def _key_page(office: Office, error: ErrorMessage | None = None) -> Page:
-    workspace, asked = open_workspace(office.home), kept_request(office.home)
+    asked = kept_request(office.home)
     return page(
         "key.html",
-        settings=workspace.settings,
         code=asked and asked.check_code,
         is_new=not (office.first_step or office.view().register.pupils or office.view().colleagues.all),
         error=error,

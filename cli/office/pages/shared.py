@@ -33,7 +33,9 @@ def show_shared(office: Office, request: PageRequest) -> Job:
         (record, line_of_fields(record.kind, record.fields, session.record_schema))
         for record in shared.records
     ]
-    return page("shared_records.html", shared=shared, rows=rows, agency=_agencies(office)[agency])
+    return page(
+        "shared_records.html", shared=shared, rows=rows, agency=session.workspace.agency_titles()[agency]
+    )
 
 
 @routes.post("shared/destroyed")
@@ -53,17 +55,8 @@ def _number_form(office: Office, request: PageRequest, error: LedgerError | None
         "shared.html",
         digits=request.text("digits"),
         chosen=request.text("agency"),
-        agencies=_agencies(office),
+        agencies=office.view().workspace.agency_titles(),
         queries=QUERIES.read(office.view().store),
         error=describe_error(error) if error else None,
         status=422 if error else 200,
     )
-
-
-def _agencies(office: Office) -> dict[str, str]:
-    """Return each agency's title. Former members are included, because they still serve their records."""
-    return {
-        agency: roster.titles.get(agency, agency)
-        for roster in office.view().workspace.rosters()
-        for agency in roster.agencies
-    }

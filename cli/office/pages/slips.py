@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
 
-from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page
+from cli.office.pages.pupils import class_in, of_class, pupil_in, pupil_page, rows_about
 from cli.office.parts.printouts import PrintedSheet, slip_sheet, wish_sheet
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, in_address, page, path_of
 from cli.office.web.render import day
@@ -209,7 +209,11 @@ def _confirmation_page(
     """Return the page that asks a second staff member to confirm. ``is_other`` means the wrong scan was
     chosen."""
     pupil, waiting = pupil_of(session, found), office.keep(found)
-    return page("confirm.html", pupil=pupil, request=found, is_other=is_other, waiting=waiting)
+    rows = rows_about(office.view(), pupil)
+    disputed = [line for signed, _, line in rows if signed.record.hash.hex() == found.disputed]
+    return page(
+        "confirm.html", pupil=pupil, disputed=disputed, request=found, is_other=is_other, waiting=waiting
+    )
 
 
 @routes.post("confirm/{waiting}", kept_as("waiting", UnconfirmedRequest))

@@ -17,6 +17,8 @@ from pledger.workspace.sync.session import Session
 
 REGISTRATION = SealedValue("registration", Organisation)
 """The school's registered details, as last fetched from the node. All fields are empty before that."""
+SCHOOLS = SealedValue("schools", tuple[Organisation, ...])
+"""The same for all organisations at which the key has rights."""
 
 
 def fetch_missing_name(session: Session) -> None:
@@ -33,7 +35,10 @@ def refresh_registration(session: Session, timeout_s: float = TIMEOUT_S) -> Orga
     """
     known = REGISTRATION.read(session.store)
     unit = session.workspace.settings.unit
-    named = next((school for school in session.ask(ask_organisations, timeout_s) if school.id == unit), known)
+    schools = tuple(session.ask(ask_organisations, timeout_s))
+    if schools != SCHOOLS.read(session.store):
+        SCHOOLS.write(session.store, schools)
+    named = next((school for school in schools if school.id == unit), known)
     if named != known:
         REGISTRATION.write(session.store, named)
     return named

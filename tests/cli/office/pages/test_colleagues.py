@@ -39,6 +39,10 @@ def test_mistakes_and_the_alarm_are_shown_and_no_page_has_a_whole_key(clerk: Cle
             page.get("colleagues")
             page.press("Check the folder now")
         assert "Marina" in office.text and "names only" in office.text and "7а" in other.get("classes")
+        assert "the colleague who added you" in other.get("colleagues")
+        assert "Olga Petrovna" in other.press("Save", name="Olga Petrovna")
+        other.get("settings")
+        assert "Olga Petrovna" in other.press("Who has access to our records, and until when")
         for path in ("colleagues", "settings", "first/key", "lost"):
             office.get(path)
             assert not re.search("[0-9a-f]{64}", office.html.replace(" ", "")), path

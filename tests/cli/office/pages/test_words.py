@@ -18,6 +18,7 @@ from pledger.workspace.model.gradebook import TERMS
 from pledger.workspace.model.pupil import Pupil, search_pupils
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer
+from tests.support.lone_school import VERA, codes_in, lone_school
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_walk import pages_of
 from tests.support.programs import english_clerk
@@ -62,6 +63,20 @@ def test_no_page_has_an_engineers_word(clerk: Clerk, language: i18n.Language) ->
         )
     assert len(pages) > 60 and {"pupils/{pupil}/record/{record}", "signed/{list}"} <= dict(pages).keys()
     assert {line for _, text in pages for line in text.splitlines() if ENGINEERS.search(line)} == set()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("language", ["en", pytest.param("ru", marks=pytest.mark.long)])
+def test_no_page_of_a_new_ledger_has_a_code_for_a_name(tmp_path: Path, nodes: Nodes, language: str) -> None:
+    starts = [route.path for route in ROUTES if route.method == "GET" and "{" not in route.path]
+    with OfficeClient(lone_school(tmp_path, nodes).home, language) as office:
+        office.press(office.buttons[-1], passphrase=PASSPHRASE)
+        lines = set[str]()
+        for route, text in pages_of(office, *starts):
+            assert office.status not in (403, 500), route
+            lines.update(text.splitlines())
+    assert {line for line in lines if codes_in(line) or ENGINEERS.search(line)} == set()
+    assert VERA in lines
 
 
 def test_a_message_of_the_library_is_reworded_but_not_the_users_own_text() -> None:

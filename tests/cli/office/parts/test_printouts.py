@@ -51,7 +51,7 @@ def erasure(kind: str) -> Envelope:
 def session_with(answer: object = None, unit: str = "school-1") -> Session:
     """Return a session whose node always gives this answer."""
     settings = SimpleNamespace(unit=unit)
-    workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA)
+    workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA, agency_titles=dict)
     now = datetime.datetime(2026, 9, 1, tzinfo=datetime.UTC)
     return cast(
         Session, SimpleNamespace(ask=lambda _: answer, store=None, workspace=workspace, now=lambda: now)
@@ -64,7 +64,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
     made = EnteredRequest(record=b"\1" * 32)
     with patch("cli.office.parts.printouts.REGISTRATION") as registration:
         registration.read.return_value = Organisation(title=text)
-        wish = wish_sheet(session_with(), pupil, [describe_request(erasure(text))], made)
+        wish = wish_sheet(session_with(), pupil, [describe_request(erasure(text), {})], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
     return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]
 
