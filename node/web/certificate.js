@@ -26,7 +26,7 @@ function certificate(reading, extra = {}) {
     el("section", {}, marksSection(years)),
     achievements.length > 0 &&
       el("section", {class: "achievements"}, section(t("Achievements"), achievements.map(drawn))),
-    el("section", {class: issuer ? "authors signatures" : "authors"}, section(t("Who recorded this"), authors), issuer && signatureLines())
+    el("section", {class: "authors"}, section(t("Who recorded this"), authors), issuer && signatureLines())
   ];
   return {
     title: t("Record of achievement"),

@@ -85,7 +85,7 @@ function linkForm(draft) {
   };
   const host = {agency: first.seen.about.registered_by, host: hostOf(first.node.url)};
   const content = [
-    el("div", {class: "card"}, choice("checkbox", "everything", "1", el("b", {}, t("All marks and achievements")))),
+    el("div", {class: "card after"}, choice("checkbox", "everything", "1", t("All marks and achievements"))),
     slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
     field("label", t("Who is the link for?"), t("Only you see this label."), {
       type: "text",

@@ -37,7 +37,7 @@ def school(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Computer]:
 def portfolio(school: Computer, chromium: Browser) -> dict[str, str]:
     """The address and the digits of Vera's slip."""
     with at_work(school) as session:
-        pupils = session.register.called(VERA)
+        pupils = [session.known_pupil("11А-001")]
         _, [slip] = make_slips(session, pupils, holder="guardian", scope="full", with_further=False)
     return {"url": slip.link, "digits": open_first(chromium, slip.link)}
 
@@ -133,6 +133,7 @@ def test_russian_slips_and_forms_have_no_english(window: OfficeWindow) -> None:
     form = window.browser.one(".sheets").text
     assert window.sheets() == 1
     window.open("classes")
+    window.browser.unfold()
     window.click("5А: make and print slips (30)")
     slips = window.browser.one(".sheets").text
     assert window.sheets() == 30

@@ -55,7 +55,7 @@ def test_no_banner_is_printed_on_a_report_card(clerk: Clerk, nodes: Nodes, sit: 
     assert paper.text.count("REPORT CARD FOR") == len(paper.sheets) == 2 and not paper.has_amber
     assert [
         text
-        for text in ("waiting to be sent", "Settings", "Only one member", "2 sheets")
+        for text in ("waiting to be sent", "Settings", "Only one member", "2 report cards")
         if text in paper.text
     ] == []
 

@@ -150,5 +150,5 @@ def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(
     leave(computer, "7a-02", "2026-11-10", offline=True)
     open_class(office)
     text = office.follow("Report cards for the class")
-    assert "2 sheets" in text and ALENA in text and VARVARA in text and TIHON not in text
+    assert "2 report cards" in text and ALENA in text and VARVARA in text and TIHON not in text
     assert office.html.count('<section class="report-card">') == 2

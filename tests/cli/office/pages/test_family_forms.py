@@ -52,7 +52,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
         open_alena(office, "A form the family signed", "Restrict sharing or recording")
         text = office.press("Check it", {"form": ("no.pdf", b"no")}, scope="recording", signed_on=TODAY)
         assert "Record only what the law requires." in text
-        assert "In force since" in office.press("Sign")
+        assert "Действует с" in office.press("Sign")
     with at_work(colleague) as session:
         catch_up(session, "send")
     with unlocked_office(colleague.home) as office:
@@ -155,6 +155,23 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
     assert "Do not show the records to anybody outside the school." in text
 
 
+def test_the_colleague_reads_which_record_an_objection_was_about(clerk: Clerk) -> None:
+    colleague = colleague_of(clerk)
+    with unlocked_office(clerk.home) as office:
+        open_alena(office, "A form the family signed", "A record is wrong")
+        [mark] = re.findall('value="([0-9a-f]+)">Final mark', office.html)
+        office.press("Check it", {"form": ("a.pdf", b"a")}, record=mark, reason="wrong_fact", signed_on=TODAY)
+        office.press("Sign")
+        open_alena(office, "A form the family signed")
+        office.press("Show what the family asked for")
+        office.press("The family withdraws this request")
+        office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
+        [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
+    with unlocked_office(colleague.home) as office:
+        office.get("classes")
+        assert "Record: quarter 1, Алгебра, 5" in office.press("Show it", waiting=waiting)
+
+
 def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     """A single clerk can open and erase nothing; the colleague must have the same form."""
     colleague = colleague_of(clerk)
@@ -167,29 +184,29 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         text = office.press("Check it", FORM, kinds=["subject_result"], signed_on=TODAY)
         assert "has requested it: Final mark or exam result" in text
         text = office.press("Sign")
-        assert "Not in force yet" in text
+        assert "Пока не действует" in text
         [wish] = re.findall("number ([0-9a-f]+)", text)
         open_alena(office, "A form the family signed", "Restrict sharing or recording")
         office.press("Check it", {"form": ("no.pdf", b"no")}, scope="showing", signed_on=TODAY)
-        assert "In force since" in office.press("Sign")
+        assert "Действует с" in office.press("Sign")
         open_alena(office, "A form the family signed", "A record is wrong")
         mark = re.findall('value="([0-9a-f]+)">Final mark or exam result: quarter 1, Алгебра', office.html)[0]
         wrong = {"record": mark, "reason": "wrong_fact", "signed_on": TODAY}
         text = office.press("Check it", {"form": ("wrong.pdf", b"wrong")}, **wrong)
         assert "A record is wrong Final mark or exam result: quarter 1, Алгебра, 5 (excellent)" in text
-        assert "In force since" in office.press("Sign")
+        assert "Алгебра, 5 (excellent)\nДействует с" in office.press("Sign")
         open_alena(office, "A form the family signed", "Show records to another agency")
         until = (datetime.date.fromisoformat(TODAY) + datetime.timedelta(days=30)).isoformat()
         terms = {"kinds": ["subject_result"], "recipient": "sport", "purpose": "admission", "until": until}
         text = office.press("Check it", {"form": ("show.pdf", b"show")}, **terms, signed_on=TODAY)
         assert "sport may see these records until" in text
-        assert "Give this access number to the staff of sport" in office.press("Sign")
+        assert "номер доступа сотрудникам ведомства «sport»" in office.press("Sign")
         open_alena(office, "A form the family signed")
         text = office.press("Show what the family asked for")
         assert "shown to nobody outside the school" in text and "on paper" in text
         office.press("The family withdraws this request")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
-        assert "Not in force yet" in office.press("Sign")
+        assert "Пока не действует" in office.press("Sign")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
         assert "The slip has been cancelled." in office.press("The slip was lost")
@@ -204,7 +221,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         assert "not the scan that your colleague attached" in office.press(
             "Confirm", {"form": ("x.pdf", b"x")}
         )
-        assert "In force since" in office.press("Confirm", FORM)
+        assert "Действует с" in office.press("Confirm", FORM)
     with at_work(clerk) as session:
         acts = family_of(session, session.known_pupil("7a-01"))["acts"]
     assert sorted(act["kind"] for act in acts) == ["objection", "request", "restriction"]

@@ -16,10 +16,11 @@ from pledger import i18n
 from pledger.spoken import value_text
 from pledger.workspace.model.gradebook import TERMS
 from pledger.workspace.model.pupil import Pupil, search_pupils
-from tests.support.agencies import REPOSITORY, Nodes
-from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies
+from tests.support.clerks import AS_CLASS, RESULTS, Clerk, Computer, enrolled_at
 from tests.support.lone_school import VERA, codes_in, lone_school
 from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import ALENA, open_pupil
 from tests.support.office_walk import pages_of
 from tests.support.programs import english_clerk
 from tests.support.source_texts import trees
@@ -77,6 +78,22 @@ def test_no_page_of_a_new_ledger_has_a_code_for_a_name(tmp_path: Path, nodes: No
             lines.update(text.splitlines())
     assert {line for line in lines if codes_in(line) or ENGINEERS.search(line)} == set()
     assert VERA in lines
+
+
+@pytest.mark.slow
+def test_a_consent_on_paper_names_both_agencies(tmp_path: Path, nodes: Nodes) -> None:
+    titles = {"district": "Wrenshire Council", "sport": "Sports Committee"}
+    agency = found_agencies(tmp_path, list(titles), titles=titles)["district"]
+    nodes.serve(agency, is_vouched=True)
+    today = now().date().isoformat()
+    terms = {"kinds": ["subject_result"], "purpose": "admission", "until": today, "signed_on": today}
+    with unlocked_office(enrolled_at(agency, tmp_path / "clerk").home) as office:
+        open_pupil(office, ALENA)
+        office.follow("A form the family signed")
+        office.follow("Show records to another agency")
+        office.fill("Which agency may see them?", "Sports Committee")
+        assert "Sports Committee may see" in office.press("Check it", {"form": ("a.pdf", b"a")}, **terms)
+        assert "Wrenshire Council" in office.press("Sign") and not re.search("district|sport", office.text)
 
 
 def test_a_message_of_the_library_is_reworded_but_not_the_users_own_text() -> None:
