@@ -113,7 +113,11 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         phone.press(say("Show the records"), NAME)
         add(club, format_seed(club.seed))
         add(music, f"Look: {music.address.replace('#', '%23')}.")
-        assert phone.texts(".latest .result") == ["Gold, Best in School", "2nd place", "Distinction"]
+        assert phone.texts(".latest .result") == [
+            say("{count} hours", count=64),
+            "2nd place",
+            "Gold, Best in School",
+        ]
         assert all(title in phone.text for title in (SCHOOL, CLUB, MUSIC)) and "school-1" not in phone.text
         judge()
         phone.press(say("Share or print"), say("What do you want to show?"))

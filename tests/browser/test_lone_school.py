@@ -95,14 +95,15 @@ def test_the_public_page_waits_for_no_other_agency(browser: Browser, school: Com
 
 
 def check_signatures(browser: Browser) -> None:
-    """Push the records down the sheet, line by line, until they reach the next sheet with the signatures."""
-    for lines in range(60):
-        browser.run(f"document.querySelector('.won').style.paddingTop = '{6 * lines}mm'")
-        *earlier, last = printed(browser).texts
-        assert all(text in last for text in ("Head teacher", VERA, "Nov 2026")), lines
-        if earlier and last.count("Nov 2026") > 1:
-            return
-    raise AssertionError("the paper has not grown")
+    """Lengthen the list of achievements until it fills three sheets, and read the last sheet each time."""
+    sheets = list[str]()
+    while len(sheets) < 3:
+        sheets = printed(browser).texts
+        assert all(text in sheets[-1] for text in ("Head teacher", VERA, "Nov 2026")), sheets
+        browser.run(
+            "const row = document.querySelector('.won').closest('li');"
+            "row.after(...[1, 2, 3].map(() => row.cloneNode(true)))"
+        )
 
 
 def test_a_class_has_a_sheet_for_each_report_card(window: OfficeWindow) -> None:
@@ -124,7 +125,7 @@ def test_the_schools_certificate_takes_one_tick_and_keeps_its_signatures(window:
     window.click("Next")
     assert checked(browser, str(browser.one("a.main").get_attribute("href"))) == VERA
     assert len(browser.texts(".won")) == 11 and "All 48 marks" in browser.text
-    browser.run("document.querySelector('.document').className = 'document'")  # without a planned break
+    browser.run("document.querySelector('.document').className = 'document'")  # the layout of long lists
     check_signatures(browser)
 
 

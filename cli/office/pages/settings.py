@@ -9,6 +9,7 @@ from cli.office.web.routes import Job, Routes
 from cli.office.web.state import LOCK_AFTER_MIN, Office
 from ledger.days import day_of
 from pledger.i18n import LANGUAGES, say
+from pledger.workspace.sync.school_name import fetch_missing_name
 
 routes = Routes()
 
@@ -51,6 +52,7 @@ def show_keys(office: Office, request: PageRequest) -> Job:
         office.fetch_keys(session), key=lambda granted: (granted.unit, granted.role, granted.until)
     )
     rows = {granted._replace(until=0): granted for granted in rights}.values()  # list a renewed right once
+    fetch_missing_name(session)
     own = session.signer.public_key
     schools = sorted({granted.unit for granted in rows if granted.key == own})
     names = {colleague.key: colleague.name for colleague in office.view().colleagues.all} | {own: say("you")}

@@ -40,7 +40,7 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     nodes.serve(agency)
     assert "Your key has no rights: the registrar" in ask()
     grant(agency, "clerk")
-    assert "(yours) school-1 clerk" in ask() and alone in office.text
+    assert "Oakfield Community School secretary" in ask() and alone in office.text
     offline_clerk.type("outbox", "send")
     slips_of(offline_clerk, "7a-01")
     assert alone not in office.get("classes")
@@ -49,7 +49,7 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     grant(agency, "stranger", unit="school-2")
     grant(agency, "colleague", kinds=())
     told = ask()
-    assert public("colleague")[:4] in told and "clerk, may only confirm" in told
+    assert public("colleague")[:4] in told and "secretary, may only confirm" in told
     assert public("stranger")[:4] not in told and "school-2" not in told
     assert alone not in told
 
