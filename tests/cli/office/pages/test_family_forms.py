@@ -168,7 +168,7 @@ def test_the_colleague_reads_which_record_an_objection_was_about(clerk: Clerk) -
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
     with unlocked_office(colleague.home) as office:
-        office.get("classes")
+        office.follow("Confirm a request")
         assert "Record: quarter 1, Алгебра, 5" in office.press("Show it", waiting=waiting)
 
 
