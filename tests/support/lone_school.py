@@ -23,7 +23,7 @@ _ANSWERS = {
     "class": "kind=enrolment date=2026-09-01 entry_type=next_year "
     "class_level:5А=5 class_level:5Б=5 class_level:9А=9 class_level:11А=11",
     "marks": "kind=subject_result school_year=2026/2027 term=q1 scale=ru5",
-    "years": "kind=subject_result term=year scale=ru5 column:B=-",
+    "years": "kind=subject_result term=year scale=ru5",
     "awards": "kind=contest_award level:школьный=school level:муниципальный=municipal "
     "level:региональный=regional rows:E:призер=yes rows:E:победитель=yes rows:E:участник=yes",
 }
