@@ -17,6 +17,7 @@ from pledger.sheets import formats, reader
 from tests.support import ports
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
+from tests.support.earlier_years import since_2024
 from tests.support.eras import era
 from tests.support.home_folder import empty_home
 from tests.support.postgres_server import place, postgres
@@ -30,6 +31,7 @@ __all__ = [
     "nothing_unforeseen",
     "place",
     "postgres",
+    "since_2024",
     "small_disk",
     "unforeseen",
     "with_tweetnacl",

@@ -159,7 +159,7 @@ def found(folder: Path, seed: int, nodes: Nodes, server: PostgresServer | None) 
     for name, agency in agencies.items():
         grant(agency, "clerk")
         clerk = world.clerks[name] = clerk_of(agency, folder / name)
-        told = "basic;7;next_year;2024-09-01;7а"
+        told = "basic;7;next_year;2026-09-01;7а"
         rows = [f"{name}-{n:02};Сказкин {_letters(n)};{told}" for n in range(PUPILS)]
         head = "local_id;name;stage;class_level;entry_type;date;class"
         clerk.enrol(roster="\n".join([head, *rows, ""]))

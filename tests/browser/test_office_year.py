@@ -16,6 +16,7 @@ from tests.support.clerks import RESULTS, Clerk, at_work, enrolled_clerk, stoppe
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.usefixtures("since_2024")
 def test_a_class_moves_up_and_gets_its_first_marks(tmp_path: Path, nodes: Nodes, sit: Sit) -> None:
     clerk = enrolled_clerk(tmp_path, nodes)
     window = sit(clerk, "en", program="tests.browser.office_in_september")

@@ -347,10 +347,10 @@ def test_the_form_names_what_is_wrong_and_follows_a_change_of_the_desk(family: F
     family.fill_in("gto_badge")
     assert refused_field() == "category"
     phone.one("#kind [value=project]").click()
-    for day in ("2024-08-31", "2999-01-01", ""):
+    for day in ("2999-01-01", ""):
         family.set_day(day)
         assert refused_field() == "date"
-    family.set_day("2024-09-01")
+    family.set_day("2024-08-31")  # before the enrolment
     with at_work(colleague_of(family.clerk)) as session:
         set_desk(session, is_open=True)
     phone.press(SEND)

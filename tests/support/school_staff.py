@@ -41,7 +41,7 @@ def school_with_records(
     nodes.serve(agency)
     grant(agency, "clerk")
     clerk = clerk_of(agency, folder / "clerk")
-    roster = ROSTER.replace("2024-09-01", FIRST_DAY)
+    roster = ROSTER.replace("2026-09-01", FIRST_DAY)
     if is_kindergarten:
         roster = roster.replace("basic;7;", "preschool;0;")
     if "stage" not in clerk.workspace.record_schema().kinds["enrolment"].fields:

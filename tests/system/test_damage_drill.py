@@ -192,7 +192,7 @@ def drill(memory: Path) -> Iterator[Drill]:
         at_rest(nodes)
         assert running.status()["era"] == 2
         grant_by_command(agency, "clerk")
-        rows = [f"{pupil};{name};basic;7;new;2024-09-01;7а" for pupil, name in zip(CLASS, NAMES, strict=True)]
+        rows = [f"{pupil};{name};basic;7;new;2026-09-01;7а" for pupil, name in zip(CLASS, NAMES, strict=True)]
         made.clerk.enrol(roster="\n".join(["local_id;name;stage;class_level;entry_type;date;class", *rows]))
         made.record_marks("Алгебра")
         made.erase_a_mark(nodes)

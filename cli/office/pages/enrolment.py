@@ -14,12 +14,13 @@ from cli.office.pages.privacy_notice import model_of
 from cli.office.pages.pupils import (
     class_address,
     classes_of,
+    enrolments_to_correct,
     pupil_at,
     pupil_in,
     pupil_page,
 )
 from cli.office.pages.records import other_pupils, signing_texts
-from cli.office.pages.signing import SigningTexts, propose, propose_draft, refusal_text
+from cli.office.pages.signing import SigningTexts, propose, propose_corrections, propose_draft, refusal_text
 from cli.office.web.answers import Answer, GoTo, Message, Page, PageRequest, page, path_of
 from cli.office.web.errors import refuse
 from cli.office.web.render import day, word
@@ -54,6 +55,7 @@ from pledger.workspace.pupils.enrolment import (
 )
 from pledger.workspace.pupils.new_year import Step
 from pledger.workspace.pupils.stays import join_stays, joinable_stays, separate_stay
+from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector
 from pledger.workspace.recording.plan import make_plan, record_plan
 from pledger.workspace.reports.view import WorkspaceView
 from pledger.workspace.store.register import PupilNames
@@ -163,6 +165,21 @@ def _new_pupil_form(
         child=child,
         fault=fault,
         status=422 if fault else 200,
+    )
+
+
+@routes.post("enrolments/correct", task="move")
+def correct_enrolments(office: Office, request: PageRequest) -> Job:
+    """Propose to move each misdated enrolment into the school year in which it was signed."""
+    misdated = enrolments_to_correct(office)
+    session = yield say("Contacting the server")
+    corrector = Corrector(session)
+    title = say("Correct the enrolments")
+    corrections = [corrector.correct(old, cells, DEFAULT_REASON, title) for _, old, cells in misdated]
+    names = [f"{pupil.name} ({pupil.enrolments[0].facts['class']})" for pupil, _, _ in misdated]
+    note = say("Sign only if the children were in these classes on the new date.")
+    return propose_corrections(
+        office, session, SigningTexts(title, "classes", ", ".join(names)), corrections, note
     )
 
 

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from datetime import date
-
 from cli.office.pages.pupils import NOTHING
 from cli.office.web.answers import Answer, PageRequest, page
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
-from ledger.schema.record_types import school_year
 from pledger.workspace.model.gradebook import year_before
 from pledger.workspace.reports.achievements import count_achievements
 
@@ -21,11 +18,11 @@ def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the counts of achievements for the school year in the URL, or for the current year."""
     view, year = office.view(), request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
-    first_day = min(
-        (date.fromisoformat(one.day) for one in enrolments if one and one.day), default=office.today
-    )
+    # An achievement may be as old as the pupil's first year at any school.
+    starts = (int(first.year[:4]) - max(first.level - 1, 0) for first in enrolments if first and first.day)
+    first_year = min(starts, default=office.today.year)
     years = [office.school_year, year_before(office.school_year)]
-    while years[-1] > school_year(first_day):
+    while int(years[-1][:4]) > first_year:
         years.append(year_before(years[-1]))
     if year not in years:
         return NOTHING

@@ -27,6 +27,7 @@ class ReportCard:
 
     pupil: Pupil
     class_name: str
+    """Empty for a year before the first enrolment."""
     year: str
     terms: Sequence[str]
     marks: Mapping[str, Mapping[str, Record]]
@@ -67,12 +68,12 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
     usual = book.terms_of(last.school_class) if last else []
     return ReportCard(
         pupil=pupil,
-        class_name=last.school_class.name if last else pupil.class_name,
+        class_name=last.school_class.name if last else "",
         year=year,
         terms=[*dict.fromkeys([*usual, *sorted({term for _, term in marks} - {"year"})]), "year"],
         marks={
             subject: {term: record for (name, term), record in marks.items() if name == subject}
-            for subject in book.subjects
+            for subject in dict.fromkeys([*book.subjects, *book.listed, *(subject for subject, _ in marks)])
             if any(name == subject for name, _ in (*marks, *missing))
         },
         missing=frozenset(missing),

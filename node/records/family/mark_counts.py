@@ -22,8 +22,10 @@ def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record], erased:
 
     ``held`` is their number in this year, and ``level`` the year of study or 0. ``has_gaps`` is 1 if the
     family forbade or erased marks of this year, so that the school may have given more than it holds.
+    An enrolment in summer gives no level, because it may state the class of the next school year.
     """
-    levels = [move.fields["class_level"] for move in portfolio.enrolments if move.period == year]
+    moves = (move.fields for move in portfolio.enrolments if move.period == year)
+    levels = [move["class_level"] for move in moves if move["date"] < f"{year[-4:]}-06-01"]
     return {
         "period": year,
         "level": levels[-1] if levels else 0,

@@ -97,7 +97,7 @@ class Proposals:
                 listed.append(_value_for_slip(proposal, record))
         proposing = {
             "desk": desk and crypto.sealing_key_of(desk),
-            "earliest": portfolio.first_enrolled or "",
+            "earliest": "",  # the pages of releases up to 0.3.0 expect this key
             "kinds": {
                 name: list(kinds[name].required)
                 for name in self._kinds_of(desk, key.pseudonym)

@@ -5,7 +5,8 @@ time. If a child has left and is in the list again, the child has come back and 
 child has the same name as a known pupil, both may be one child. In the last two cases only a person can
 decide, so the child is enrolled only after a confirmation.
 
-The first day and the way of entry are signed as the row has them. A row that lacks them has a problem.
+The first day and the way of entry are signed as the row has them. A row that lacks them has a problem. So has
+a day before this school year, because the record would put today's class into an earlier year.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from typing import Literal, TypeAlias
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
+from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, level_in, loose, usual_spelling
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Draft, Row, SimilarIds, WriterContext, draft_row
@@ -37,6 +39,7 @@ from pledger.workspace.model.pupil import (
     second_number_fault,
     stage_of,
 )
+from pledger.workspace.recording.checks import earlier_year_fault
 from pledger.workspace.recording.plan import ListPlan, record_plan
 from pledger.workspace.recording.submit import SubmitResult, typed_draft
 from pledger.workspace.store.outbox import OutboxEntry
@@ -197,6 +200,7 @@ def _drafts(
     for child in children:
         if child.state == "wrong":
             problems.append(child.row.problem("name", child.text, "pupil.invalid"))
+    year = school_year(session.now().astimezone().date())
     for child in chosen:
         notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields}, faults={})
         names = (LOCAL_ID, *kinds["enrolment"].fields)
@@ -205,10 +209,12 @@ def _drafts(
         )
         for kind, row in (("notice", notice_row), ("enrolment", enrolment_row)):
             draft = draft_row(row, kinds[kind], writer)
-            if isinstance(draft, Draft):
-                drafts.append(draft._replace(label=f"{draft.label} {kind}"))
-            else:
+            if not isinstance(draft, Draft):
                 problems += draft
+            elif kind == "enrolment" and draft.period < year:
+                problems.append(row.problem("date", earlier_year_fault(year)))
+            else:
+                drafts.append(draft._replace(label=f"{draft.label} {kind}"))
     return drafts, problems
 
 

@@ -147,7 +147,7 @@ class YearDraft:
 
     def day_fault(self, day: str, *, is_last: bool) -> str:
         """Return why ``day`` cannot be a leaver's last day (``is_last``) or a first day in class, or ""."""
-        earliest = f"{self.year}-05-01" if is_last else f"{self.year}-08-01"
+        earliest = f"{self.year}-05-01" if is_last else f"{self.year}-09-01"
         try:
             is_fitting = earliest <= day == date.fromisoformat(day).isoformat() <= f"{self.year}-12-31"
         except ValueError:
@@ -159,7 +159,7 @@ class YearDraft:
                 "the last day must be between May and December {year}, not {day}", year=self.year, day=day
             )
         return Sentence(
-            "the first day must be between August and December {year}, not {day}", year=self.year, day=day
+            "the first day must be between September and December {year}, not {day}", year=self.year, day=day
         )
 
 

@@ -61,7 +61,7 @@ class Newcomer:
     class_name: str
     """The name of the class, such as ``10A`` or "Sunflowers". Only its year of study is recorded."""
     since: datetime.date = field(kw_only=True)
-    """The first day in this class."""
+    """The first day in this class, within the current school year."""
     how: EntryType = field(kw_only=True)
     class_level: int | None = field(default=None, kw_only=True)
     """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new

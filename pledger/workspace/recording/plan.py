@@ -19,7 +19,7 @@ from operator import attrgetter
 
 from ledger.entry import RECORDS_MAX
 from ledger.records.record import Record
-from ledger.schema.record_types import RecordSchema
+from ledger.schema.record_types import RecordSchema, is_achievement
 from ledger.sentence import Sentence
 from pledger.drafts.rows import UNIT_FIELD, Draft, LazyRecords
 from pledger.errors import CellProblem, ExistingRecord, ListRefused, Undone
@@ -35,6 +35,10 @@ from pledger.workspace.sync.session import Session
 
 ERASED = "record.erased"
 """The rule that refuses records which a family had erased."""
+_OLD_NODE = Sentence(
+    "the server's software is too old to accept an achievement from before the enrolment: ask the agency's "
+    "operator to upgrade it"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,8 +90,10 @@ class Verdicts:
             problem = withdrawn_problem(draft, verdict.text or "")
         else:
             problem = rule_problem(draft, verdict.rule or "", verdict.text or "")
-        if verdict.rule == "record.date":
-            return replace(problem, enrolment=self._later_enrolment(draft))
+        if verdict.rule == "record.date" and (enrolment := self._later_enrolment(draft)):
+            if is_achievement(draft.fields):
+                return replace(problem, text=_OLD_NODE)
+            return replace(problem, enrolment=enrolment)
         if verdict.existing is None:
             return problem
         is_own = verdict.signer == self.own_key

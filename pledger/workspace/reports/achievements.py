@@ -25,7 +25,7 @@ class YearOfAchievements:
     """The levels that occur, the lowest first."""
     total: Counter[str]
     by_class: Mapping[SchoolClass, Counter[str]]
-    """By the pupil's class on the day of the achievement."""
+    """By the pupil's class on the day of the achievement; "–" before the year of the first enrolment."""
     by_kind: Mapping[str, Counter[str]]
     by_category: Mapping[str, Mapping[str, Counter[str]]]
     """For each kind, by category. Spellings that differ only in case are one category."""
@@ -44,7 +44,7 @@ def count_achievements(view: WorkspaceView, year: str) -> YearOfAchievements:
         for record in (one.record for one in held[pupil.pseudonym]):
             level, category = record.fields.get("level", ""), record.fields.get("category", "")
             stay = stay_on(pupil, date.fromisoformat(record.fields["date"]))
-            school_class = stay.school_class if stay else SchoolClass(pupil.school, pupil.class_name)
+            school_class = stay.school_class if stay else SchoolClass(pupil.school, "–")
             by_class.setdefault(school_class, Counter())[level] += 1
             category = spellings.setdefault(plain_name(category), category)
             by_category[record.kind].setdefault(category, Counter())[level] += 1

@@ -200,6 +200,7 @@ def test_a_refusal_names_every_bad_newcomer_and_enrols_none(school: Workspace, c
     assert [record.pupil for record in result.records] == ["n1", "n1", "n2", "n2", "p9", "p9"]
 
 
+@pytest.mark.usefixtures("since_2024")
 def test_a_class_moves_up_and_leaves_and_each_call_can_be_repeated(clerk: Clerk) -> None:
     school, last_year = program_of(clerk), date(2025, 9, 1)
     school.enrol(*(replace(child, since=last_year) for child in CLASS), notice=NOTICE)

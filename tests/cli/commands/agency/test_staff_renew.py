@@ -120,7 +120,7 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
     with unlocked_office(new_clerk.home) as office:
         office.get("add")
         office.fill("Class", "7а")
-        child = {"name": "Лужайкин Савва", "date": "2024-09-01", "entry_type": "new"}
+        child = {"name": "Лужайкин Савва", "date": "2026-09-01", "entry_type": "new"}
         text = office.press("Check it", {"notice": ("notice.txt", b"notice")}, **child)
     assert "Your rights have ended." in text and "author.late" not in text
     typed = new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes", code=None)

@@ -13,6 +13,8 @@ from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 
+pytestmark = pytest.mark.usefixtures("since_2024")
+
 
 def moved(clerk: Clerk, local_id: str) -> str:
     """Return the hash of a pupil's newest enrolment, in hex."""

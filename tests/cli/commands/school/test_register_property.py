@@ -31,7 +31,7 @@ from tests.support.memory_ledger import key
 from tests.support.pupil_changes import leave, move_up, rename
 from tests.support.staff_requests import take
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024")]
 
 CLERKS = ("clerk", "colleague")
 CHILDREN = ("Ольхова Анна", "Буков Борис", "Вязова Вера", "Грабов Глеб", "Дубова Дарья", "Елин Егор")
@@ -40,7 +40,7 @@ SUBJECTS = ("Алгебра", "Биология", "География", "Физ�
 """In which each child has marks."""
 FIRST_DAY = 10
 """Of the first child; the others' follow."""
-ROSTER = "local_id;name;stage;class_level;class;entry_type;date"
+ROSTER_2024 = "local_id;name;stage;class_level;class;entry_type;date"
 
 children = st.integers(0, len(CHILDREN) - 1)
 local_ids = st.sampled_from(("", "", "", "1", "2", "3", "4"))
@@ -92,7 +92,7 @@ class ClerksAtWork(RuleBasedStateMachine):
         row = f"{local_id};{self.called[child]};basic;7;7а;{kind};{day}-{FIRST_DAY + child}"
         notice = ("--notice-hash", "ab" * 32, "--shown-on", f"{day}-01", "--yes")
         flags = ("--set", f"enrol:{local_id}=yes") if is_another else ()
-        self.type(clerk, way, "import", clerk.file("class.csv", f"{ROSTER}\n{row}\n"), *notice, *flags)
+        self.type(clerk, way, "import", clerk.file("class.csv", f"{ROSTER_2024}\n{row}\n"), *notice, *flags)
 
     @rule(child=children, level=st.integers(5, 9), year=st.sampled_from((2025, 2026)), way=ways)
     def move(self, child: int, level: int, year: int, way: Any) -> None:

@@ -9,10 +9,12 @@ import pytest
 
 from pledger.errors import OtherWorkspace
 from pledger.workspace.recording.corrections import Corrector, record_corrections
-from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk
+from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER_2024, Clerk
 from tests.support.pupil_changes import at_work, move_up
 
-NEW = ROSTER.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
+pytestmark = pytest.mark.usefixtures("since_2024")
+
+NEW = ROSTER_2024.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
 
 
 @pytest.fixture

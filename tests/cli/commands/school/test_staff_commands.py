@@ -232,7 +232,7 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
 
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
-    bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;7;new;2024-09-01;7а\n"
+    bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;7;new;2026-09-01;7а\n"
     result = new_computer.type(*enrolling(new_computer, bad), code=4)
     assert "class_level" in result.stderr
     assert "is in the list twice" in result.stderr

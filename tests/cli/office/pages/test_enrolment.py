@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.clerks import ROSTER, Clerk, Computer, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
-from tests.support.office_pages import ALENA, AWARD, TIHON, award, fill_in, new_record, open_class, open_pupil
+from tests.support.office_pages import ALENA, TIHON, award, fill_in, open_class, open_pupil
 
 ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
@@ -127,17 +127,16 @@ def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk
     with unlocked_office(clerk.home) as office:
         office.get("signed")
         office.follow(next(link for link in office.page.links if "roster.csv" in link))
-        office.press("Correct all 3 records", **{"field-date": "2024-08-26"})
+        office.press("Correct all 3 records", **{"field-date": "2026-09-07"})
         office.press("Sign")
-        assert {record.fields["date"] for record in live_records(clerk, "enrolment")} == {"2024-08-26"}
-        new_record(office, TIHON, "contest_award")
-        assert "correct the enrolment date" in fill_in(office, AWARD | {"date": "2024-05-20"})
+        assert {record.fields["date"] for record in live_records(clerk, "enrolment")} == {"2026-09-07"}
         open_pupil(office, TIHON)
         office.follow("Correct the first day")
-        fill_in(office, {"date": "2024-05-01"})
+        assert "must be in that school year" in fill_in(office, {"date": "2024-05-01"})
+        fill_in(office, {"date": "2026-09-02"})
         office.press("Sign")
         assert "Recorded." in award(office, date="2024-05-20")
-    assert clerk.register().pupils["7a-02"].since == "2024-05-01"
+    assert clerk.register().pupils["7a-02"].since == "2026-09-02"
 
 
 @pytest.mark.parametrize(
@@ -179,7 +178,7 @@ def test_a_free_name_survives_a_correction(computer: Computer, office: OfficeCli
 def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk: Clerk) -> None:
     def leave() -> None:
         office.follow("Leaves the school")
-        fill_in(office, {"exit_type": "transferred", "date": "2025-01-10"})
+        fill_in(office, {"exit_type": "transferred", "date": "2026-10-10"})
         office.press("Sign")
 
     before = clerk.register().pupils["7a-02"]
@@ -190,7 +189,7 @@ def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk
         office.press("Sign")
         assert clerk.register().pupils["7a-02"] == before and not live_records(clerk, "transfer")
         leave()
-    back = f"{ROSTER.splitlines()[0]}\n7a-02;Небывалов Тихон;basic;7;re_entry;2025-03-01;7а\n"
+    back = f"{ROSTER.splitlines()[0]}\n7a-02;Небывалов Тихон;basic;7;re_entry;2026-11-01;7а\n"
     clerk.enrol("--again", roster=back)
     [leaving] = live_records(clerk, "transfer")
     clerk.type("withdraw", leaving.hash.hex(), "--reason", "entered_in_error", "--yes", code=2)

@@ -19,7 +19,7 @@ SYLLABLES = ["ban", "cor", "dil", "fex", "gum", "hat", "kep", "los", "mir", "nuv
 @pytest.mark.slow
 def test_a_person_keeps_or_destroys_each_case(clerk: Clerk, pupils: int) -> None:
     names = [f"O'Brien {''.join(syllables).title()}" for syllables in product(SYLLABLES, repeat=3)][:pupils]
-    rows = [f"7c-{number:04};{names[number]};basic;7;new;2024-09-01;7в" for number in range(pupils)]
+    rows = [f"7c-{number:04};{names[number]};basic;7;new;2026-09-01;7в" for number in range(pupils)]
     clerk.enrol(roster="\n".join([ROSTER.splitlines()[0], *rows]))
     rows = [f"7c-{number:04};2024/2025;q1;Алгебра;ru5;5;term" for number in range(pupils)]
     clerk.type("import", clerk.file("marks.csv", "\n".join([RESULTS.splitlines()[0], *rows])), "--yes")

@@ -12,7 +12,7 @@ from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_imports import fill_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024")]
 
 NEW_LIST = "Фамилия Имя;Класс\nСказкина Алёна;8б\nПридумов Елисей;8б\nЛужайкин Савва;8б\n"
 LEAVERS = (

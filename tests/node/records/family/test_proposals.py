@@ -71,7 +71,7 @@ def test_a_proposal_reaches_the_desk_with_the_pupil_that_the_node_names(
     school: School, desk: Staff, parent: Parent
 ) -> None:
     offered = parent.see()["proposing"]
-    assert (offered["limit"], offered["earliest"]) == ("", "2024-09-01")
+    assert (offered["limit"], offered["earliest"]) == ("", "")
     assert offered["kinds"]["contest_award"] == ["title", "date"] and "certificate" not in offered["kinds"]
     idle = answered(desk.ask("digest", schools=[]))["digest"]
     sent = propose(parent)
@@ -88,7 +88,7 @@ def test_a_proposal_reaches_the_desk_with_the_pupil_that_the_node_names(
 def test_without_a_desk_nothing_is_taken(office: OfficeStaff, parent: Parent) -> None:
     assert parent.see()["proposing"] == {
         "desk": b"",
-        "earliest": "2024-09-01",
+        "earliest": "",
         "kinds": {},
         "limit": "no_desk",
     }

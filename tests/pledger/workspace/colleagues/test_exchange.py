@@ -285,7 +285,7 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
 def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Only a person knows whether the two pupils are the same child."""
     look(clerk, colleague)
-    roster = "name;class;class_level;entry_type;date\nЛужайкин Савва Ильич;7а;7;new;2024-09-01\n"
+    roster = "name;class;class_level;entry_type;date\nЛужайкин Савва Ильич;7а;7;new;2026-09-01\n"
     for computer in (clerk, colleague):
         computer.enrol("--offline", roster=roster)  # or the second would learn of the first
     for computer in (clerk, colleague):
@@ -364,7 +364,7 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
     """Two clerks gave the same local id to two newcomers, so the computers have different local ids."""
-    rows = "local_id;name;stage;class_level;entry_type;date;class\n7a-09;{};basic;7;new;2024-09-01;7а\n"
+    rows = "local_id;name;stage;class_level;entry_type;date;class\n7a-09;{};basic;7;new;2026-09-01;7а\n"
     clerk.enrol(roster=rows.format("Небылицына Аглая"))
     colleague.enrol("--offline", roster=rows.format("Присказкин Фрол"))
     colleague.type("outbox", "send")

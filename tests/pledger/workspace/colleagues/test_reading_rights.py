@@ -74,12 +74,12 @@ def meet(*members: Clerk) -> None:
 
 
 def test_a_teacher_gets_class_lists_and_no_record_of_others(clerk: Clerk, teacher: Clerk) -> None:
-    leave(clerk, "7b-01", "2025-01-20")
+    leave(clerk, "7b-01", "2026-10-20")
     exchange(clerk, teacher)
     assert records_at(teacher) == [] and teacher.classes() == clerk.classes()
     pupils = teacher.register().pupils
     assert clerk.register().pupils["7a-01"].slip and not pupils["7a-01"].slip
-    assert pupils["7b-01"].left == "2025-01-20" != clerk.register().pupils["7b-01"].left
+    assert pupils["7b-01"].left == "2026-10-20" != clerk.register().pupils["7b-01"].left
 
 
 def test_the_node_and_the_clerk_give_a_teacher_the_same_marks(clerk: Clerk, teacher: Clerk) -> None:
@@ -121,7 +121,7 @@ def test_a_teachers_register_follows_the_clerks_and_never_changes_it(
     (folder := tmp_path / "shared").mkdir()
     introduce(clerk, teacher, folder)
     for local_id in ("7a-01", "7a-02"):
-        leave(clerk, local_id, "2025-01-20")
+        leave(clerk, local_id, "2026-10-20")
     meet(clerk, teacher, clerk)
     assert teacher.register().pupils["7a-02"].left
     for local_id, kind in (("7a-02", "transfer"), ("7b-01", "enrolment")):

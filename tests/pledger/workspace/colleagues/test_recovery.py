@@ -136,7 +136,7 @@ def test_a_new_key_whose_only_colleague_is_the_head_works_as_before(clerk: Clerk
     sign(clerk, MORE)
     clerk.type("correct", mark_of(clerk, "5").hash.hex(), "value=3", "--yes")
     clerk.type("withdraw", mark_of(clerk, "4").hash.hex(), "--reason", "entered_in_error", "--yes")
-    leave(clerk, "7b-01", "2024-12-01")
+    leave(clerk, "7b-01", "2026-10-01")
     new = new_key(clerk)
     view = view_of(new)
     assert all(map(view.is_still_to_fetch, view.register.pupils.values())) and not marks_at(new)
@@ -222,7 +222,7 @@ def test_an_old_backup_gets_the_later_records_and_classes(clerk: Clerk, tmp_path
     clerk.type("workspace", "backup", stick)
     assert count_unsaved_names(view_of(clerk), None, now().date()) == 0
     sign(clerk, MORE)
-    leave(clerk, "7b-01", "2024-12-01")
+    leave(clerk, "7b-01", "2026-10-01")
     new = Clerk(clerk.agency, clerk.name, tmp_path / "new")
     assert new.ask("workspace", "restore", stick)["to_fetch"] == 0
     assert shown_at(new) == shown_at(clerk) and new.register().pupils == clerk.register().pupils

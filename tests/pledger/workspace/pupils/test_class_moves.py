@@ -14,7 +14,7 @@ from tests.support.agencies import Nodes
 from tests.support.clerks import (
     NOTICE,
     RESULTS,
-    ROSTER,
+    ROSTER_2024,
     Clerk,
     colleague_of,
     exchange,
@@ -24,6 +24,8 @@ from tests.support.clerks import (
 )
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
+
+pytestmark = pytest.mark.usefixtures("since_2024")
 
 
 @pytest.mark.slow
@@ -85,7 +87,7 @@ def test_a_pupil_who_left_by_an_appended_record_does_not_move_up(offline_clerk: 
     assert offline_clerk.classes()["7a-02"] == "7а"
 
 
-BACK = ROSTER.replace(
+BACK = ROSTER_2024.replace(
     "7a-02;Небывалов Тихон;basic;7;new;2024-09-01", "7a-02;Небывалов Тихон;basic;8;re_entry;2025-09-01"
 )
 
@@ -238,7 +240,7 @@ def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(
     nodes.serve(new_clerk.agency)
     new_clerk.type("outbox", "send", code=4)
     assert new_clerk.register().pseudonyms() == {} and new_clerk.states() == ["refused", "refused"]
-    new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=4)
+    new_clerk.type("import", new_clerk.file("roster.csv", ROSTER_2024), *NOTICE, "--yes", code=4)
     grant(new_clerk.agency, new_clerk.name)
     value = new_clerk.enrol()
     assert (value["enrolled"], value["left_alone"], value["recorded"]) == (3, 0, 6)

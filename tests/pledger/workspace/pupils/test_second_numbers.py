@@ -28,7 +28,7 @@ def take_list(clerk: Clerk, *lines: str) -> Enrolment:
     for number, line in enumerate(lines, start=2):
         cells = dict(zip(("name", "second_number", "local_id"), line.split(";"), strict=False))
         rows.append(
-            Row(number, cells | {"class": "7а", "date": "2024-09-01", "entry_type": "new"}, cell=str(number))
+            Row(number, cells | {"class": "7а", "date": "2026-09-01", "entry_type": "new"}, cell=str(number))
         )
     with at_work(clerk) as session:
         enrolment = read_enrolment(session, rows, NOTICE, {row.address: True for row in rows})

@@ -11,18 +11,18 @@ from pledger.workspace.colleagues.exchange import take_missing
 from pledger.workspace.colleagues.file import ColleagueFile
 from pledger.workspace.model.pupil import earlier_stays
 from pledger.workspace.pupils.stays import join_stays, separate_stay
-from tests.support.clerks import ROSTER, Clerk, exchange
+from tests.support.clerks import ROSTER_2024, Clerk, exchange
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 
-pytestmark = pytest.mark.usefixtures("two_marks")
+pytestmark = [pytest.mark.usefixtures("two_marks"), pytest.mark.usefixtures("since_2024")]
 
 
 def leave_and_return(clerk: Clerk, local_id: str) -> None:
     """Let the first pupil leave, and enrol her again under a number."""
     clerk.type("append", "transfer", "--pupil", "7a-01", "exit_type=transferred", "date=2025-01-10")
     name = "Сказкина Алёна" if local_id == "7a-01" else "Былинина Алёна"
-    clerk.enrol(roster=f"{ROSTER.splitlines()[0]}\n{local_id};{name};basic;8;re_entry;2025-09-01;8а\n")
+    clerk.enrol(roster=f"{ROSTER_2024.splitlines()[0]}\n{local_id};{name};basic;8;re_entry;2025-09-01;8а\n")
 
 
 def stays(clerk: Clerk, local_id: str) -> list[str]:
