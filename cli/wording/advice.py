@@ -199,6 +199,12 @@ _BY_CODE: Mapping[str, Advice] = {
     "outbox.prefix": Advice(terminal=Sentence("to see the entries, type pledger outbox list")),
     "subject.similar": Advice(terminal=Sentence("if it is a separate subject, add --apart")),
     "feed.last_day": Advice(terminal=Sentence("set the last day with --until DAY")),
+    "feed.period": Advice(
+        terminal=Sentence(
+            "once the source has been cleared for the current period, name that period with --set or in the "
+            "query, and its last day with --until DAY. The clerk then approves the first run"
+        )
+    ),
     "feed.headers": Advice(terminal=Sentence("save the import settings again with --save-reading FILE")),
     "feed.values": Advice(terminal=Sentence("give each missing value with --set NAME=VALUE")),
     "feed.not_json": Advice(terminal=Sentence("if the source is a table, add --reading FILE")),

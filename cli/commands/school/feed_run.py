@@ -118,7 +118,10 @@ def _parts(run: FeedRun, *, dry_run: bool) -> Iterator[Part]:
             "Questions from this import that wait for the clerk's decision in pledger office: {cases}.",
             len(run.cases),
         )
-    if run.is_held:
+    if run.is_held and run.period_doubt:
+        yield translated(run.period_doubt)
+        yield say("The next run signs the rows that the clerk accepts in pledger office.")
+    elif run.is_held:
         yield say(
             "This import would correct {changed} of {live} records, in addition to {recent} corrected in "
             "the last 30 days. Confirm the corrections in pledger office, or add --corrections {changed}.",

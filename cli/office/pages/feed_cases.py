@@ -30,9 +30,9 @@ SILENT_MS = 3 * 86_400_000
 _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
     "held": (
         Sentence(
-            "Many records changed at once in the electronic journal. Nothing is signed until you decide"
+            "The electronic journal has many changes, or another period. Nothing is signed until you decide"
         ),
-        Sentence("Accept the ticked corrections"),
+        Sentence("Accept the ticked rows"),
     ),
     "conflict": (
         Sentence("The electronic journal differs from what a member of staff recorded"),

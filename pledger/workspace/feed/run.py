@@ -14,7 +14,8 @@ the rows for which it got such an answer, and does not ask again.
 
 An export can be wrong as a whole, such as after a change of the scale, and may turn wrong by a few marks a
 day. So a run signs nothing until a person has confirmed its corrections, if they and the unconfirmed
-corrections of the last 30 days are more than a tenth of the source's live records.
+corrections of the last 30 days are more than a tenth of the source's live records. New rows wait too if
+their period is in doubt (`pledger.workspace.feed.periods`).
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from pledger.errors import CellProblem, UnreadableSource, Usage
 from pledger.imports.account import Account
 from pledger.workspace.catch_up import catch_up_or_raise
 from pledger.workspace.colleagues.exchange import exchange_with_colleagues
+from pledger.workspace.feed.periods import NEW_PERIOD, approve_period, period_doubt
 from pledger.workspace.feed.source import FeedSource, SourceRows, read_source
 from pledger.workspace.recording.checks import DOUBTS, FACT_WITHDRAWN
 from pledger.workspace.recording.corrections import (
@@ -74,7 +76,9 @@ class FeedRun:
     recent: int
     """Number of corrections in the last 30 days that no person has confirmed."""
     is_held: bool
-    """Whether nothing was signed, because the corrections wait for a person."""
+    """Whether nothing was signed, because rows wait for a person."""
+    period_doubt: str
+    """Why a person has to approve the rows' period, or an empty text."""
     cases: Sequence[FeedCase]
     """The cases that nobody has decided."""
     account: Account | None
@@ -87,7 +91,7 @@ def run_feed(
 ) -> FeedRun:
     """Import an export of the school's system: sign new and changed rows, send doubtful ones to staff.
 
-    ``confirmed`` is the number of corrections that a person has allowed. With ``dry_run`` nothing is signed
+    ``confirmed`` is the number of held rows that a person has allowed. With ``dry_run`` nothing is signed
     or sent for a decision. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a key
     without the role "feed". Nothing is signed then.
     """
@@ -104,7 +108,7 @@ def run_feed(
         if not dry_run:
             _send_list(session, source.name, replace(before, tried_ms=now_ms))
         raise
-    comparison = _Comparison(session, source.name, rows, before, now_ms)
+    comparison = _Comparison(session, source, rows, before, now_ms)
     recent = [
         time_ms
         for time_ms in _CORRECTED.get(session.store, source.name) or ()
@@ -115,11 +119,12 @@ def run_feed(
         return run
     _LAST_ROWS.put(session.store, {source.name: comparison.rows})
     if not run.is_held:
+        if not run.period_doubt:
+            approve_period(session, source, rows.drafts)
         corrections = comparison.corrections()
         check_corrections(session, corrections, needs_node=True)
-        _CORRECTED.put(
-            session.store, {source.name: (*recent, *[now_ms] * len(comparison.unconfirmed(confirmed)))}
-        )
+        recent += [now_ms for case in comparison.unconfirmed(confirmed) if case.record]
+        _CORRECTED.put(session.store, {source.name: tuple(recent)})
         added = record_plan(session, comparison.plan, offline=False)
         run = replace(run, added=added, corrected=record_corrections(session, corrections, offline=False))
     _send_list(session, source.name, FeedList(read_ms=now_ms, tried_ms=now_ms, cases=cases))
@@ -148,9 +153,10 @@ class _Comparison:
     """Compares the rows of a source with the feed's records, and asks the node about the differences."""
 
     def __init__(
-        self, session: Session, source: str, rows: SourceRows, before: FeedList, now_ms: int
+        self, session: Session, export: FeedSource, rows: SourceRows, before: FeedList, now_ms: int
     ) -> None:
         self._session, self._rows, self._now_ms = session, rows, now_ms
+        source = export.name
         self._before = {case.key: case for case in before.cases}
         entries = session.outbox.entries()
         sources = {
@@ -159,7 +165,9 @@ class _Comparison:
             for record, label in zip(stored.records, stored.labels, strict=True)
         }
         others = OWN_LISTS.read(session.store).keys() - {source}  # two sources must not undo each other
-        self._own = {record.hash: record for record in live_in(entries) if sources[record.hash] not in others}
+        live = live_in(entries)
+        self._doubt = period_doubt(session, export, rows.drafts, live)
+        self._own = {record.hash: record for record in live if sources[record.hash] not in others}
         self._of_source = [record for name, record in self._own.items() if sources[name] == source]
 
         drafts = {
@@ -190,20 +198,22 @@ class _Comparison:
             (draft, self._case_of(draft, problems[draft.where])) for draft in asked if draft.where in problems
         ]
         self._changed = [(draft, case) for draft, case in self._found if case.reason == "held"]
+        if self._doubt:
+            self._found += [(draft, self._case_of(draft, ())) for draft in self.plan.drafts]
+        self._held = [case for _, case in self._found if case.reason == "held"]
 
     def unconfirmed(self, confirmed: int | None) -> list[FeedCase]:
-        """Return the corrections that nobody has confirmed, in the office or by their count ``confirmed``."""
-        return [
-            case for _, case in self._changed if case.decision == "open" and confirmed != len(self._changed)
-        ]
+        """Return the held rows that nobody has confirmed, in the office or by their count ``confirmed``."""
+        return [case for case in self._held if case.decision == "open" and confirmed != len(self._held)]
 
     def outcome(self, confirmed: int | None, recent: int) -> tuple[FeedRun, tuple[FeedCase, ...]]:
         """Return the run's result before signing, and all rows and records for people to decide on."""
         unconfirmed = self.unconfirmed(confirmed)
-        is_held = bool(unconfirmed) and (
-            (len(unconfirmed) + recent) * CORRECTED_ONE_IN > len(self._own)
-            or any(case.key in self._before for case in unconfirmed)
-        )
+        is_approved = self._doubt == NEW_PERIOD and len(unconfirmed) < len(self._held)
+        doubt = "" if is_approved else self._doubt
+        corrections = sum(bool(case.record) for case in unconfirmed)
+        is_many = corrections > 0 and (corrections + recent) * CORRECTED_ONE_IN > len(self._own)
+        is_held = is_many or any(doubt or case.key in self._before for case in unconfirmed)
         cases = [
             *self._lasting,
             *(case for _, case in self._found if is_held or case.reason != "held"),
@@ -218,6 +228,7 @@ class _Comparison:
             live=len(self._own),
             recent=recent,
             is_held=is_held,
+            period_doubt=self._doubt if is_held else doubt,
             cases=[case for case in distinct if case.decision == "open"],
             account=self._rows.account,
         )
@@ -231,7 +242,7 @@ class _Comparison:
     def _case_of(self, draft: Draft, problems: Sequence[CellProblem]) -> FeedCase:
         """Describe, for a person to decide, why a row cannot be signed as a new record.
 
-        A plain correction of the feed's own record gets the reason ``held``.
+        A plain correction of the feed's own record gets the reason ``held``, and so does a row without problems.
         """
         existing = next(
             (one.existing for one in problems if one.existing and one.correction is not None), None
@@ -239,17 +250,20 @@ class _Comparison:
         others = [problem for problem in problems if problem.correction is None]
         codes = {problem.code for problem in others}
         reason: CaseReason = "withdrawn" if FACT_WITHDRAWN in codes else "doubt"
-        if not codes <= DOUBTS or not (existing or others):
+        if not problems:
+            reason = "held"
+        elif not codes <= DOUBTS or not (existing or others):
             reason = "unclear"
         elif existing:
             reason = "held" if existing.hash in self._own and not others else "conflict"
+        texts = [self._doubt] if self._doubt and reason == "held" else [problem.text for problem in others]
         case = FeedCase(
             reason=reason,
             pseudonym=draft.pseudonym,
             kind=draft.kind,
             fields=draft.fields,
             record=existing.hash if existing else b"",
-            texts=tuple(pack(problem.text) for problem in others),
+            texts=tuple(map(pack, texts)),
         )
         return self._continued(case)
 

@@ -19,7 +19,7 @@ from pledger.workspace.store.encrypted import SealedStore, SealedValue
 CaseReason: TypeAlias = Literal["held", "conflict", "missing", "withdrawn", "doubt", "pupil", "unclear"]
 """Why a feed has not signed a row.
 
-- held: it would correct a record of the feed, in a run that would correct too many
+- held: it would correct a record of the feed, in a run that would correct too many; or its period is in doubt
 - conflict: it differs from a record that somebody else has signed
 - missing: the feed has signed the row, and the source does not have it any more
 - withdrawn: somebody has withdrawn this fact from the pupil
