@@ -47,6 +47,7 @@ _YEARLY = re.compile(
     r"год|за год|годов(?:ая|ой|ые|ых|ую)?\.?(?: (?:оценка|отметка|итог))?|год\. (?:оценка|отметка)"
     r"|итог года|итоговая за год|year|annual|full year|y1|ganzjahr|annee"
 )
+_FINAL = re.compile(r"итоговая|итог(?:овая|\.) (?:оценка|отметка)")
 _ROMAN = {"i": 1, "ii": 2, "iii": 3, "iv": 4}
 _TERMS_OF_YEAR = {"q": 4, "t": 3, "h": 2}
 
@@ -74,6 +75,8 @@ def terms_in(text: str) -> frozenset[str]:
         terms.add({"ч": "q", "т": "t", "п": "h"}[short[2]] + str(_ROMAN.get(short[1]) or short[1]))
     if _YEARLY.fullmatch(text):
         terms.add("year")
+    if _FINAL.fullmatch(text):
+        terms.add("final")
     return frozenset(terms)
 
 
@@ -81,7 +84,7 @@ def terms_in(text: str) -> frozenset[str]:
 def term_of(text: str) -> str:
     """Return the school term that the whole text names, or "". ``Summer Hill School`` is not a term."""
     is_whole = any(
-        form.fullmatch(plain(text).rstrip(".")) for form in (_TERM, _CODE, _SEASON, _SHORT, _YEARLY)
+        form.fullmatch(plain(text).rstrip(".")) for form in (_TERM, _CODE, _SEASON, _SHORT, _YEARLY, _FINAL)
     )
     return min(terms_in(text), default="") if is_whole else ""
 

@@ -30,7 +30,9 @@ class Newcomer:
         plain = {
             "Name of the agency that runs the node": agency,
             "Name of the school": school,
-            "Since when has the pupil attended this class? (YYYY-MM-DD)": str(now().date()),
+            "Since when has the pupil attended this class in this school year? (YYYY-MM-DD)": str(
+                now().date()
+            ),
             "Number of your choice": "1",
             "Has the family been given this notice, and do you want to sign these values?": "y",
             "Vote for version {version} of the roster?": "y",

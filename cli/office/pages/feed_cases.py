@@ -96,6 +96,7 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
         in_journal = (
             f"{spoken('title', case.kind)}: {line_of_fields(case.kind, case.fields, view.record_schema)}"
         )
+        in_journal += f", {case.fields['school_year']}" if "school_year" in case.fields else ""
     if record is not None:
         in_ledger = f"{spoken('title', record.kind)}: {line_about(record, view.record_schema)}"
     return ShownFeedCase(

@@ -44,7 +44,7 @@ class ReportCard:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class YearlyMarks:
-    """A pupil's last mark of each school year: the mark for the year, or else for the latest term."""
+    """A pupil's last mark of each school year: the final mark, or else the year's, or the latest term's."""
 
     years: Sequence[str]
     """The school years with marks, the oldest first."""
@@ -70,7 +70,7 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
         pupil=pupil,
         class_name=last.school_class.name if last else "",
         year=year,
-        terms=[*dict.fromkeys([*usual, *sorted({term for _, term in marks} - {"year"})]), "year"],
+        terms=[*dict.fromkeys([*usual, *sorted({"year", *(term for _, term in marks)}, key=_term_order)])],
         marks={
             subject: {term: record for (name, term), record in marks.items() if name == subject}
             for subject in dict.fromkeys([*book.subjects, *book.listed, *(subject for subject, _ in marks)])
@@ -108,10 +108,16 @@ def yearly_marks(records: Iterable[Record]) -> YearlyMarks:
     """Return the last mark of each school year in each subject. Subjects are in alphabetical order."""
     marks = [(mark, record) for record in records if (mark := given_mark(record))]
     subjects: dict[str, dict[str, Record]] = {}
-    # The codes of terms are in the order of time, and "year" comes after them all.
-    for mark, record in sorted(marks, key=lambda pair: (sort_key(pair[0].subject), pair[0].term)):
+    for mark, record in sorted(
+        marks, key=lambda pair: (sort_key(pair[0].subject), _term_order(pair[0].term))
+    ):
         subjects.setdefault(mark.subject, {})[record.period] = record
     return YearlyMarks(years=sorted({record.period for _, record in marks}), subjects=subjects)
+
+
+def _term_order(term: str) -> tuple[bool, str]:
+    """Return the key that sorts terms by time. All codes but "final" are in that order already."""
+    return term == "final", term
 
 
 def _day_of(record: Record) -> str:

@@ -53,7 +53,7 @@ def approve_period(session: Session, source: FeedSource, drafts: Sequence[Draft]
 
 
 def _fixed_fields(source: FeedSource, drafts: Sequence[Draft]) -> Collection[str]:
-    """Return the fields that state a fixed period. A query may have fixed any value that all its rows share."""
+    """Return the fields that state a fixed period. A query may have fixed a value that all rows share."""
     if source.mapping is None:
         return [name for name in ("school_year", "term") if len(_values(drafts, [name])) == 1]
     return {"school_year", *(name for name, _ in source.fixed)} if source.fixed else ()

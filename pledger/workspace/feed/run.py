@@ -242,7 +242,7 @@ class _Comparison:
     def _case_of(self, draft: Draft, problems: Sequence[CellProblem]) -> FeedCase:
         """Describe, for a person to decide, why a row cannot be signed as a new record.
 
-        A plain correction of the feed's own record gets the reason ``held``, and so does a row without problems.
+        A plain correction of the feed's own record, or a row without problems, gets the reason ``held``.
         """
         existing = next(
             (one.existing for one in problems if one.existing and one.correction is not None), None

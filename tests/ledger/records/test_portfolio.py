@@ -124,8 +124,8 @@ def a_date_in_the_future(anna: GrowingPortfolio) -> Record:
 
 @attack("record.date")
 def a_date_before_the_first_enrolment(anna: GrowingPortfolio) -> Record:
-    """Events before the enrolment belong to another school."""
-    return award(date="2026-08-31", period="2025/2026")
+    """Only achievements may be older than the enrolment."""
+    return record("transfer", date="2026-08-31", period="2025/2026")
 
 
 @attack("record.date")

@@ -19,6 +19,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -140,11 +141,11 @@ def school(new_clerk: Clerk, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.M
     return made
 
 
-def mark(pupil: str, value: object = "4", subject: str = "Алгебра") -> dict[str, Any]:
+def mark(pupil: str, value: object = "4", subject: str = "Алгебра", **period: str) -> dict[str, Any]:
     return {
         "pupil": pupil,
         "kind": "subject_result",
-        "fields": {**TERM, "subject_title": subject, "value": value},
+        "fields": {**TERM, **period, "subject_title": subject, "value": value},
     }
 
 
@@ -184,12 +185,64 @@ def test_two_changes_of_year_change_no_old_mark(
             _, old = moodle_recipe(school.feed.folder, year - 1)
             for words in (old, old[:-2], [*old[:-1], f"{year + 9}-07-31"], old[:2]):
                 school.run(moodle_export(school, value, 1), *words, code=6)
+            assert outcome(school.run(moodle_export(school, value, 1), *nightly, code=4)) == (
+                0,
+                0,
+                {"held": 1},
+            )
+            school.decide("held", "follow")
         assert outcome(school.run(moodle_export(school, value, 1), *nightly)) == (1, 0, {})
         assert outcome(school.run(moodle_export(school, value), *nightly)) == (29, 0, {})
     for computer in (school.feed, school.clerk):
         records = live_records(computer, "subject_result")
         marks = Counter((record.period, record.fields["value"]) for record in records)
         assert marks == {(f"{year}/{year + 1}", value): 30 for year, value in enumerate("543", first)}
+
+
+def test_no_way_to_restart_in_september_signs_a_mark_for_the_wrong_year(
+    school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def query(value: str, count: int, year: str) -> list[dict[str, Any]]:
+        return [mark(pupil, value, "Биология", school_year=year) for pupil in PUPILS[:count]]
+
+    def marks() -> Counter[tuple[str, str]]:
+        return Counter(
+            (one.period, one.fields["value"]) for one in live_records(school.feed, "subject_result")
+        )
+
+    clock = MovedClock(monkeypatch, school.clerk.agency, nodes)
+    saving, old = moodle_recipe(school.feed.folder)
+    _, new = moodle_recipe(school.feed.folder, 2027)
+    school.feed.type("import", moodle_export(school, "5"), *saving, code=4)
+    course = partial(school.run, source="course")
+    course(moodle_export(school, "5"), *old)
+    school.lines(query("5", 30, "2026/2027"))
+    clock.go_to(date(2027, 9, 2))
+
+    assert "name that period with --set" in course(moodle_export(school, "5"), *old, code=6)["do"]
+    for source in ("course", "course", "renamed"):  # the course has not been reset
+        assert school.run(moodle_export(school, "5"), *new, source=source, code=4)["cases"] == {"held": 30}
+    school.decide("held", "leave")
+    course(moodle_export(school, "5"), *new)
+    course(moodle_export(school, "3", 1), *old[:-1], new[-1], code=6)  # only --until was moved
+    school.lines(query("4", 1, "2026/2027"), code=4)
+    school.lines(query("5", 30, "2027/2028"), code=4)
+    course(moodle_export(school, "3", 1), *new, code=4)
+    assert marks() == {("2026/2027", "5"): 60}
+
+    school.lines(query("4", 1, "2027/2028"), "--corrections", "1")
+    with unlocked_office(school.clerk.home) as office:
+        assert "The period is new" in office.get("journal") and "2027/2028" in office.text
+        office.press("Accept all rows")
+    course(moodle_export(school, "3", 2), *new)
+    assert marks() == {("2026/2027", "5"): 60, ("2027/2028", "4"): 1, ("2027/2028", "3"): 2}
+
+
+def test_a_new_fixed_term_waits_for_a_person(school: School) -> None:
+    school.lines([mark("M-001")])
+    school.lines([mark("M-002")], "--until", "2026-10-31", code=6)
+    school.lines([mark("M-001", term="q2")], code=4)
+    assert school.record("M-001", term="q2") is None
 
 
 def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(school: School) -> None:
@@ -327,7 +380,7 @@ def test_many_corrections_wait_for_a_person(school: School) -> None:
     )
     with unlocked_office(school.clerk.home) as office:
         office.get("journal")
-        office.press("Accept all corrections")
+        office.press("Accept all rows")
     assert outcome(school.lines([*rows(4, "3"), *physics])) == (30, 4, {})
     assert outcome(school.lines([*rows(30, "2"), *physics], "--corrections", "30")) == (0, 30, {})
 

@@ -15,7 +15,7 @@ from tests.support.clerks import ROSTER_2024, Clerk, exchange
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 
-pytestmark = [pytest.mark.usefixtures("two_marks"), pytest.mark.usefixtures("since_2024")]
+pytestmark = pytest.mark.usefixtures("since_2024", "two_marks")
 
 
 def leave_and_return(clerk: Clerk, local_id: str) -> None:
