@@ -48,6 +48,7 @@ _YEARLY = re.compile(
     r"|итог года|итоговая за год|year|annual|full year|y1|ganzjahr|annee"
 )
 _FINAL = re.compile(r"итоговая|итог(?:овая|\.) (?:оценка|отметка)")
+"""Not for `term_of`: only a person knows whether such a header means the final mark of a year or a term."""
 _ROMAN = {"i": 1, "ii": 2, "iii": 3, "iv": 4}
 _TERMS_OF_YEAR = {"q": 4, "t": 3, "h": 2}
 
@@ -84,7 +85,7 @@ def terms_in(text: str) -> frozenset[str]:
 def term_of(text: str) -> str:
     """Return the school term that the whole text names, or "". ``Summer Hill School`` is not a term."""
     is_whole = any(
-        form.fullmatch(plain(text).rstrip(".")) for form in (_TERM, _CODE, _SEASON, _SHORT, _YEARLY, _FINAL)
+        form.fullmatch(plain(text).rstrip(".")) for form in (_TERM, _CODE, _SEASON, _SHORT, _YEARLY)
     )
     return min(terms_in(text), default="") if is_whole else ""
 

@@ -1,4 +1,4 @@
-"""New ledgers take percentages and final marks from the layouts of real systems. Old ones keep their schemas."""
+"""New ledgers take percentages and final marks from real systems' files. Old ones keep their schemas."""
 
 from __future__ import annotations
 
@@ -47,7 +47,17 @@ def marks(clerk: Clerk) -> set[str]:
 @pytest.mark.parametrize("country", ["england", "russia"])
 def test_percentages_are_recorded(tmp_path: Path, nodes: Nodes, country: str) -> None:
     clerk = school(tmp_path, nodes, default_schema_json(country))
-    take(clerk, "canvas.csv", "term=t1", "subject_title=Biology", "names=A", "marks=F", "scale=pt100")
+    take(
+        clerk,
+        "canvas.csv",
+        "term=t1",
+        "subject_title=Biology",
+        "names=A",
+        "marks=F",
+        "first=4",
+        "column:B=-",
+        "scale=pt100",
+    )
     take(clerk, "classroom.csv", "term=t1", "subject_title=History", "marks=D", "scale=pt100")
     assert marks(clerk) == {
         "p0 Biology t1 91.25",
@@ -64,7 +74,7 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
     heading = ("--year=2026/2027", "--term=final", "--scale=ru5", "--class=10A", "--subject=Химия")
     clerk.type("marksheets", "save", *heading, "-o", sheet)
     sheet.write_bytes(filled_in(sheet.read_bytes(), {"Neverly Tom": 3}))
-    clerk.type("marksheets", "import", sheet, "--yes")
+    clerk.type("import", sheet, "--yes")
     assert marks(clerk) == {
         *(f"p0 Химия {mark}" for mark in ("q1 4", "q2 4", "year 4", "final 5")),
         *(f"p0 География {mark}" for mark in ("q2 3", "year 3", "final 3")),
@@ -80,6 +90,6 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
 def test_a_ledger_of_release_0_3_0_has_no_final_mark(tmp_path: Path, nodes: Nodes) -> None:
     record_schema = json.loads((REPOSITORY / "tests/releases/0.3.0/record-schema-russia.json").read_bytes())
     clerk = school(tmp_path, nodes, record_schema)
-    take(clerk, *DIARY, "marks=C-E,G", "term:G=final", code=2)
+    take(clerk, *DIARY, "marks=C-E,G", "term:G=final", code=4)
     take(clerk, *DIARY, "marks=C-E")
     assert len(marks(clerk)) == 5 and "p0 Химия year 4" in marks(clerk)

@@ -125,7 +125,7 @@ def a_date_in_the_future(anna: GrowingPortfolio) -> Record:
 @attack("record.date")
 def a_date_before_the_first_enrolment(anna: GrowingPortfolio) -> Record:
     """Only achievements may be older than the enrolment."""
-    return record("transfer", date="2026-08-31", period="2025/2026")
+    return record("transfer", from_org="school-1", exit_type="other", date="2026-08-31", period="2025/2026")
 
 
 @attack("record.date")

@@ -158,6 +158,17 @@ def test_only_the_slip_that_made_a_link_replaces_its_note(school: School) -> Non
     assert [told["note"] for told in mother.see()["links"]] == [note] and link.marks() == ["5"]
 
 
+@pytest.mark.parametrize(("day", "level"), [("2021-09-01", 6), ("2022-08-28", 0), ("2022-09-01", 0)])
+def test_a_year_has_only_the_level_of_its_own_enrolment(
+    school: School, parent: Parent, day: str, level: int
+) -> None:
+    """An enrolment in August states the class of the next school year."""
+    period = "2022/2023" if day == "2022-09-01" else "2021/2022"
+    old = record("subject_result", period="2021/2022", **{**ANNA[2].fields, "school_year": "2021/2022"})
+    school.enter(record("enrolment", period=period, date=day, class_level=6), old, number=4)
+    assert [year["level"] for year in show(school, parent, old).field("years")] == [level]
+
+
 def test_the_marks_of_a_year_are_counted_at_each_opening(school: School, parent: Parent) -> None:
     """A mark that is left out, added later or disputed counts, also if the link shows no mark any more."""
     link = show(school, parent)

@@ -16,11 +16,11 @@ from ledger.records import portfolio
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.pupils.misdated import misdated_enrolments
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
+from tests.support.agencies import wait_for
 from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk, live_records
 from tests.support.office_client import unlocked_office
 from tests.support.office_pages import open_pupil
 from tests.support.pupil_changes import at_work, leave, move_up
-from tests.support.rest import wait_for
 
 pytestmark = pytest.mark.slow
 
