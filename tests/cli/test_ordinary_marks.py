@@ -81,7 +81,7 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
         "p1 Химия final 3",
     }
     with unlocked_office(clerk.home) as office:
-        assert "Химия 5" in open_pupil(office, "Fablewood")
+        assert "Химия 4 4 4 5" in open_pupil(office, "Fablewood")
         card = office.follow("Report card")
         assert "quarter 4 year final mark" in card and "Химия 4 4 4 5" in card
         assert "final mark" in office.get("signed")
@@ -90,6 +90,6 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
 def test_a_ledger_of_release_0_3_0_has_no_final_mark(tmp_path: Path, nodes: Nodes) -> None:
     record_schema = json.loads((REPOSITORY / "tests/releases/0.3.0/record-schema-russia.json").read_bytes())
     clerk = school(tmp_path, nodes, record_schema)
-    take(clerk, *DIARY, "marks=C-E,G", "term:G=final", code=4)
+    take(clerk, *DIARY, "marks=C-E,G", "term:G=final", code=2)
     take(clerk, *DIARY, "marks=C-E")
     assert len(marks(clerk)) == 5 and "p0 Химия year 4" in marks(clerk)
