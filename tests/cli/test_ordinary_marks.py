@@ -84,7 +84,8 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
         assert "Химия 4 4 4 5" in open_pupil(office, "Fablewood")
         card = office.follow("Report card")
         assert "quarter 4 year final mark" in card and "Химия 4 4 4 5" in card
-        assert "final mark" in office.get("signed")
+        office.get("signed")
+        assert "final mark" in office.follow("sheet.xlsx")
 
 
 def test_a_ledger_of_release_0_3_0_has_no_final_mark(tmp_path: Path, nodes: Nodes) -> None:

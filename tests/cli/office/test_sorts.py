@@ -28,9 +28,9 @@ from tests.support.staff_workspace import PASSPHRASE
 
 GROUPS = (
     "local_id;name;stage;class_level;entry_type;date;class\n"
-    "1;Ёлкина Маша;preschool;0;new;2026-09-01;Солнышко\n"
-    "2;Небывалов Тихон;preschool;0;new;2026-09-01;Солнышко\n"
-    "3;Зуева Аня;preschool;0;new;2026-09-01;Пчёлки\n"
+    "1;Ёлкина Маша;preschool;0;new;2024-09-01;Солнышко\n"
+    "2;Небывалов Тихон;preschool;0;new;2024-09-01;Солнышко\n"
+    "3;Зуева Аня;preschool;0;new;2024-09-01;Пчёлки\n"
 )
 EVERYDAY_PAGES = {
     "classes",
