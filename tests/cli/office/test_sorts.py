@@ -143,6 +143,7 @@ def kindergarten(tmp_path: Path, nodes: Nodes) -> Clerk:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.usefixtures("since_2024")
 def test_a_kindergarten_has_groups_and_children(kindergarten: Clerk, language: Language) -> None:
     with OfficeClient(kindergarten.home, language) as office:
         office.press(office.buttons[-1], passphrase=PASSPHRASE)
@@ -154,6 +155,7 @@ def test_a_kindergarten_has_groups_and_children(kindergarten: Clerk, language: L
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("since_2024")
 def test_a_kindergarten_stays_one_in_the_new_year_and_a_subject_makes_it_a_school(
     kindergarten: Clerk,
 ) -> None:
