@@ -113,6 +113,7 @@ def test_the_rare_fields_of_an_achievement_are_folded_until_they_have_a_value(of
     assert "<details open><summary>More</summary>" in office.html
 
 
+@pytest.mark.usefixtures("since_2024")
 def test_namesakes_in_a_class_are_told_apart_by_their_numbers(clerk: Clerk, office: OfficeClient) -> None:
     with at_work(clerk) as session:
         for number in ("7a-01", "7a-02"):
