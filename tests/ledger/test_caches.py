@@ -10,7 +10,7 @@ from tests.support.source_texts import trees, walk
 MAY_STAY = {
     "It holds only the program's own texts and tables.": """
         _date_fields _templates _template _page page_at _script security_headers _translated sort_of _threads
-        curricula _catalogue _codes_of _own_names style_sheet icons letters_of column_of texts _usual_names
+        curricula _catalogue codes_of _own_names style_sheet icons letters_of column_of texts _usual_names
         Operation
     """,
     "It holds public data: logs, rosters, signatures, school years.": """
