@@ -295,6 +295,12 @@ def level_in(class_name: str) -> str:
     return parts[1] if parts else ""
 
 
+def class_after(name: str) -> str:
+    """Return the class in ``Ким Юлия (8б)``, or "". A bare number may be anything."""
+    text = name.partition("(")[2].removesuffix(")")
+    return text if level_in(_WORD_FOR_CLASS.sub("", text)) and not text.isdecimal() else ""
+
+
 def usual_spelling(class_name: str) -> str:
     """Normalise a class name: ``07-Б`` becomes ``7Б``. Names such as "SS1A" or "7 Oak" are unchanged."""
     parts = _NUMBERED_CLASS.fullmatch(class_name)

@@ -33,7 +33,7 @@ class Column:
     facts: Mapping[str, str] = field(default_factory=dict)
     """For a column of marks or results: subject, term and other fields of all its records."""
     unshared: Sequence[str] = ()
-    """Fields that were given for this column of the first table, and must be given for this table too."""
+    """Fields for which the answers about the first table's column, or about its words, do not hold."""
     why: str = ""
     """Why the column cannot have a meaning."""
 

@@ -95,6 +95,7 @@ class PupilChooser:
             mention: tuple(pupil for pupil in pupils if not self._disagreement(mention, pupil))
             for mention, pupils in self._found.items()
         }
+        self._has_numbers = any(pupil.second_number for pupil in school.pupils.pupils)
         self._is_mixed = is_mixed or is_mostly_unknown(self._agreeing.values())
 
     def choose(
@@ -228,6 +229,8 @@ class PupilChooser:
         is_by_name = not mention.numbered(self._school.pupils)
         if is_by_name and self._is_mixed:
             return pupils, Sentence("most rows do not match the class register: is this your pupil?")
+        if is_by_name and mention.second_number and self._has_numbers:
+            return pupils, Sentence("the class register does not have this row's number: is this your pupil?")
         if is_by_name and mention.lacks_school:
             return pupils, Sentence("this row names no school: is this your pupil?")
         if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):

@@ -130,14 +130,6 @@ def days_in(text: str) -> tuple[str, ...]:
     return tuple(days)
 
 
-def year_of(day: str) -> str:
-    """Return the school year of a day such as ``2026-09-01``; "" for an empty text."""
-    if not day:
-        return ""
-    first = int(day[:4]) - (day[5:] < "09")
-    return f"{first}/{first + 1}"
-
-
 SLASHED_DAY = re.compile(r"(\d\d?)[/-](\d\d?)[/-](?:20)?(\d\d)(?: [\d:]+(?: ?[AP]M)?)?")
 """Matches a day such as ``03/04/2026``. Only a person knows whether the day or the month comes first."""
 

@@ -1,18 +1,20 @@
 """Decides whether a feed's rows wait for a person because of their school year, term or date.
 
 A setting or a query states a period, whichever period's marks the source really has. So a person approves
-the first run for each new period, and all that a source still says only about a past school year.
+the first run for each new period, and each change to a past school year.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from itertools import groupby
 
 from ledger.records.record import Record
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.drafts.rows import Draft
 from pledger.imports.questions import SUBJECT
+from pledger.imports.saved import PERIOD
 from pledger.workspace.feed.source import FeedSource
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.sync.session import Session
@@ -27,36 +29,53 @@ _APPROVED = SealedTable("feed_periods", str, tuple[str, ...])
 
 
 def period_doubt(
-    session: Session, source: FeedSource, drafts: Sequence[Draft], signed: Iterable[Record]
+    session: Session, source: FeedSource, drafts: Sequence[Draft], due: list[Draft], signed: Iterable[Record]
 ) -> str:
-    """Return `PAST_YEAR`, `NEW_PERIOD` or "". ``signed`` are the feed's live records from all sources.
+    """Return `PAST_YEAR`, `NEW_PERIOD` or "". ``due`` are the ``drafts`` that the run would sign.
 
-    These records stand in for the approved period of a source that was renamed, or last ran under 0.3.0.
+    ``signed`` are the feed's live records from all sources. They stand in for the approved period of a source
+    that was renamed, or last ran under 0.3.0.
     """
-    years = _values(drafts, ["school_year"])
-    if len(years) == 1 and max(years) < school_year(session.now().astimezone().date()):
+    year = school_year(session.now().astimezone().date())
+    fixed = _fixed_values(source, drafts)
+    may_be_stuck = fixed or all(draft.period < year for draft in drafts)
+    if may_be_stuck and any(draft.period < year for draft in due):
         return PAST_YEAR
-    names = _fixed_fields(source, drafts)
     approved: Collection[str] | None = _APPROVED.get(session.store, source.name)
     if approved is None:
-        topics = {(draft.kind, draft.fields.get(SUBJECT)) for draft in drafts}
-        alike = [record for record in signed if (record.kind, record.fields.get(SUBJECT)) in topics]
+        topics = set(map(_topic, drafts))
+        pupils = {draft.pseudonym for draft in drafts}
+        alike = [record for record in signed if _topic(record) in topics]
+        alike = [record for record in alike if record.pseudonym in pupils] or alike
         last_year = max((record.period for record in alike), default="")
-        approved = _values([record for record in alike if record.period == last_year], names)
-    return NEW_PERIOD if approved and not _values(drafts, names).issubset(approved) else ""
+        approved = _values([record for record in alike if record.period == last_year], PERIOD)
+    return NEW_PERIOD if approved and not fixed.issubset(approved) else ""
 
 
 def approve_period(session: Session, source: FeedSource, drafts: Sequence[Draft]) -> None:
     """Let a source go on signing rows of the period that these rows have."""
-    if values := _values(drafts, {"school_year", "term", *_fixed_fields(source, drafts)}):
+    if values := _values(drafts, PERIOD):
         _APPROVED.put(session.store, {source.name: tuple(sorted(values))})
 
 
-def _fixed_fields(source: FeedSource, drafts: Sequence[Draft]) -> Collection[str]:
-    """Return the fields that state a fixed period. A query may have fixed a value that all rows share."""
-    if source.mapping is None:
-        return [name for name in ("school_year", "term") if len(_values(drafts, [name])) == 1]
-    return {"school_year", *(name for name, _ in source.fixed)} if source.fixed else ()
+def _fixed_values(source: FeedSource, drafts: Sequence[Draft]) -> set[str]:
+    """Return the newest school year, and the terms and dates, unless a table's cells state them.
+
+    A query may have fixed a value that all rows of a subject share.
+    """
+    newest = max((draft.period for draft in drafts), default="")
+    rows = [draft for draft in drafts if draft.period == newest]
+    if source.mapping:
+        names = [name for name, _ in source.fixed]
+        is_fixed = names or any(name == "school_year" for name, _ in source.mapping.answers)
+        return _values(rows, ["school_year", *names]) if is_fixed else set()
+    groups = [list(group) for _, group in groupby(sorted(rows, key=_topic), _topic)]
+    found = (_values(group, [name]) for group in groups for name in PERIOD)
+    return {min(values) for values in found if len(values) == 1}
+
+
+def _topic(row: Draft | Record) -> tuple[str, str]:
+    return row.kind, row.fields.get(SUBJECT, "")
 
 
 def _values(rows: Iterable[Draft | Record], names: Collection[str]) -> set[str]:

@@ -91,7 +91,7 @@ def run_feed(
 ) -> FeedRun:
     """Import an export of the school's system: sign new and changed rows, send doubtful ones to staff.
 
-    ``confirmed`` is the number of held rows that a person has allowed. With ``dry_run`` nothing is signed
+    ``confirmed`` is the number of corrections that a person has allowed. With ``dry_run`` nothing is signed
     or sent for a decision. Raises `Unreachable` without the node, `UnreadableSource`, and `Usage` for a key
     without the role "feed". Nothing is signed then.
     """
@@ -166,7 +166,6 @@ class _Comparison:
         }
         others = OWN_LISTS.read(session.store).keys() - {source}  # two sources must not undo each other
         live = live_in(entries)
-        self._doubt = period_doubt(session, export, rows.drafts, live)
         self._own = {record.hash: record for record in live if sources[record.hash] not in others}
         self._of_source = [record for name, record in self._own.items() if sources[name] == source]
 
@@ -194,6 +193,9 @@ class _Comparison:
         }
         self.rows = {digest: digest in elsewhere or last.get(digest, False) for digest in drafts}
         problems = problems_by_row(self.plan)
+        differing = {problem.where for problem in self.plan.problems if problem.correction is not None}
+        due = [*self.plan.drafts, *(draft for draft in asked if draft.where in differing)]
+        self._doubt = period_doubt(session, export, rows.drafts, due, live)
         self._found = [
             (draft, self._case_of(draft, problems[draft.where])) for draft in asked if draft.where in problems
         ]
@@ -204,7 +206,8 @@ class _Comparison:
 
     def unconfirmed(self, confirmed: int | None) -> list[FeedCase]:
         """Return the held rows that nobody has confirmed, in the office or by their count ``confirmed``."""
-        return [case for case in self._held if case.decision == "open" and confirmed != len(self._held)]
+        is_counted = confirmed == len(self._held) and not self._doubt  # a count may be left in a nightly line
+        return [case for case in self._held if case.decision == "open" and not is_counted]
 
     def outcome(self, confirmed: int | None, recent: int) -> tuple[FeedRun, tuple[FeedCase, ...]]:
         """Return the run's result before signing, and all rows and records for people to decide on."""

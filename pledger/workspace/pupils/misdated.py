@@ -31,6 +31,8 @@ def misdated_enrolments(
         while earlier := history.find(pupil.pseudonym, stated.record.supersedes or b""):
             stated = earlier
         year = school_year(date.fromtimestamp(stated.signed_ms / 1000))
+        if first.day[5:7] == "08":  # a class list of August is for the coming year
+            year = max(year, next_year)
         is_restated = held.record.fields["class_level"] != stated.record.fields["class_level"]
         is_restated &= held.record.period != stated.record.period
         if first.year < year and not (is_restated or _has_moved_on(pupil, year)):

@@ -127,7 +127,7 @@ def _remarks(before: YearDraft, after: YearDraft, early: int) -> list[str]:
     if early:
         remarks.append(
             Sentence(
-                "Dates before August {year} are not used ({rows} in the list). These pupils begin on the "
+                "Dates before September {year} are not used ({rows} in the list). These pupils begin on the "
                 "first day of the new year.",
                 year=after.year,
                 rows=early,

@@ -72,6 +72,34 @@ CASES = {
         "value",
         ["p0 7", "p2 6"],
     ),
+    "a class after the name": (
+        f"Name,Art\n{ADA} (10A),7\n{TOM} (7B),2\n{ROSA} (2),6",
+        MARKS,
+        "pupil:1!3=-",
+        "",
+        ["p0", "p2"],
+    ),
+    "a school year for one column": (
+        f"Name,Class,Art\n{ADA},8A,7\n{TOM},10A,2",
+        f"{MARKS} school_year:1!C=2024/2025",
+        "pupil:1!3=-",
+        "",
+        ["p0"],
+    ),
+    "no attendance where empty absences are 0": (
+        f"Name,Present,Authorised,Unauthorised\n{ADA},55,5,\n{TOM},,,",
+        f"{DAYS} excused=0 unexcused=0",
+        "",
+        "present",
+        ["p0 55"],
+    ),
+    "a word with two meanings": (
+        f"Name,Subject,Mark\n{ADA},Option,7|Name,Subject,Mark\n{TOM},Option,6",
+        f"{MARKS} subject_title:1!B:option=Art subject_title:2!B:option=Music",
+        "",
+        "subject_title",
+        ["p0 Art", "p1 Music"],
+    ),
     "another initial": ("local_id,Name,Art\np1,Neverly N.,7", MARKS, "pupil:1!2=-", "", []),
     "a namesake with several rows": (
         f"local_id,Name,Subject,Mark\np1,{TOM},Art,7\np77,{TOM},Art,2\np77,{TOM},Music,3",
@@ -209,6 +237,27 @@ def test_only_true_records_are_made_before_and_after_the_answers(name: str) -> N
     assert set(records(before, fields)) <= set(true)
     after = read(file, f"{form} {asked}")
     assert (after.questions, after.unsure, after.refused, records(after, fields)) == ([], [], {}, true)
+
+
+def test_an_unknown_second_number_is_a_question_if_the_register_keeps_such_numbers() -> None:
+    file = file_of(f"second_number,Name,Art\nU999,{TOM},2")
+    tom = replace(PUPILS[1], second_number="")
+    for pupils, true in (([tom], ["p1"]), ([tom, PUPILS[0]], [])):
+        assert records(read(file, MARKS, replace(SCHOOL, pupils=PupilFinder(pupils))), "") == true
+
+
+@pytest.mark.parametrize(("tabs", "true"), [("Art Music", ["p0"]), ("Girls Boys", ["p0", "p1"])])
+def test_a_word_s_subject_does_not_reach_another_subject_s_tab(tabs: str, true: list[str]) -> None:
+    file = file_of(CASES["a word with two meanings"][0])
+    sheets = [replace(sheet, name=name) for sheet, name in zip(file.sheets, tabs.split(), strict=True)]
+    reading = read(replace(file, sheets=sheets), f"{MARKS} words=- subject_title:1!B:option=Art")
+    assert records(reading, "") == true
+
+
+def test_a_filter_does_not_start_with_guardians() -> None:
+    reading = read(file_of(CASES["a guardian"][0]), f"{CLASS} class=10A column:1!B=rows")
+    assert [word.word for word in reading.open_filter] == ["student"]
+    assert "guardian" in [question.word for question in reading.questions]
 
 
 CELLS = {

@@ -230,11 +230,12 @@ def test_no_way_to_restart_in_september_signs_a_mark_for_the_wrong_year(
     course(moodle_export(school, "3", 1), *new, code=4)
     assert marks() == {("2026/2027", "5"): 60}
 
-    school.lines(query("4", 1, "2027/2028"), "--corrections", "1")
+    school.lines(query("4", 1, "2027/2028"), "--corrections", "1", code=4)
     with unlocked_office(school.clerk.home) as office:
         assert "The period is new" in office.get("journal") and "2027/2028" in office.text
         office.press("Accept all rows")
     course(moodle_export(school, "3", 2), *new)
+    school.lines(query("4", 1, "2027/2028"))
     assert marks() == {("2026/2027", "5"): 60, ("2027/2028", "4"): 1, ("2027/2028", "3"): 2}
 
 
@@ -243,6 +244,40 @@ def test_a_new_fixed_term_waits_for_a_person(school: School) -> None:
     school.lines([mark("M-002")], "--until", "2026-10-31", code=6)
     school.lines([mark("M-001", term="q2")], code=4)
     assert school.record("M-001", term="q2") is None
+    school.lines([mark("M-001", term="q2"), mark("M-001", subject="Физика")], code=4)
+    school.lines([mark("M-001", term="q2"), mark("M-002", term="q2")], code=4)
+    with at_work(school.clerk) as session:
+        held = [case.name for _, case in open_cases(session.store) if case.reason == "held"]
+        decide_cases(session, held[:1], "follow")
+    school.lines([mark("M-001", term="q2"), mark("M-002", term="q2")], code=4)
+    school.decide("held", "follow")
+    assert school.lines([mark("M-001", term="q2"), mark("M-002", term="q2")], code=3)["recorded"] == 2
+    school.lines([mark("M-001"), mark("M-002")], code=4)  # back to the earlier term
+
+
+def test_no_query_slips_into_another_year(
+    school: School, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def run(source: str, *facts: object, code: int = 0) -> None:
+        school.run(school.feed.file("rows", "\n".join(map(json.dumps, facts))), source=source, code=code)
+
+    def award(pupil: str, day: str) -> object:
+        return {"pupil": pupil, "kind": "contest_award", "fields": {"title": "Chess", "date": day}}
+
+    clock = MovedClock(monkeypatch, school.clerk.agency, nodes)
+    run("awards", award("M-001", "2026-09-01"))
+    run("awards", award("M-001", "2026-09-02"), code=4)
+    run("first", mark("M-001"))
+    run("second", mark("M-002"))
+    clock.go_to(date(2027, 9, 2))
+    run("awards", award("M-002", "2026-09-01"), code=4)
+    both = mark("M-001"), mark("M-001", school_year="2027/2028")
+    run("first", *both, code=4)
+    school.decide("held", "follow")
+    run("first", *both)
+    run("first", *both, mark("M-003", school_year="2027/2028"))
+    run("first", *both, mark("M-004"), code=4)
+    run("second-renamed", mark("M-002", school_year="2027/2028"), code=4)
 
 
 def test_a_reading_of_release_0_1_0_with_a_fixed_period_waits_for_its_last_day(school: School) -> None:

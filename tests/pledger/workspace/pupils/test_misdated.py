@@ -16,8 +16,9 @@ from ledger.records import portfolio
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.pupils.misdated import misdated_enrolments
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
-from tests.support.agencies import wait_for
+from tests.support.agencies import Nodes, wait_for
 from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk, live_records
+from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
 from tests.support.office_pages import open_pupil
 from tests.support.pupil_changes import at_work, leave, move_up
@@ -93,6 +94,18 @@ def test_a_backdated_enrolment_returns_to_the_year_in_which_it_was_signed(clerk:
         unchecked = corrector.correct(old, {"date": "2021-09-01"}, DEFAULT_REASON, "")
         record_corrections(session, [unchecked], offline=False)
     assert misdated(clerk, date(2028, 10, 1)) == {"7a-01": "2026-09-01"}
+
+
+def test_a_first_day_in_august_is_corrected_in_september(
+    clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    MovedClock(monkeypatch, clerk.agency, nodes).go_to(date(2027, 8, 25))
+    notice = ("--notice", "model", "--shown-on", "2027-08-25")
+    clerk.type(
+        "enrol", "p9", "Ёлкина Вера", "--class", "8А", "--since", "2027-08-25", "--how", "new", *notice
+    )
+    assert not misdated(clerk, date(2027, 8, 31))
+    assert misdated(clerk, date(2027, 9, 1)) == {"p9": "2027-09-01"}
 
 
 @pytest.mark.usefixtures("since_2024")
