@@ -59,10 +59,7 @@ def approve_period(session: Session, source: FeedSource, drafts: Sequence[Draft]
 
 
 def _fixed_values(source: FeedSource, drafts: Sequence[Draft]) -> set[str]:
-    """Return the newest school year, and the terms and dates, unless a table's cells state them.
-
-    A query may have fixed a value that all rows of a subject share.
-    """
+    """Return the fixed periods in the newest year. A query may have fixed what a subject's rows share."""
     newest = max((draft.period for draft in drafts), default="")
     rows = [draft for draft in drafts if draft.period == newest]
     if source.mapping:
