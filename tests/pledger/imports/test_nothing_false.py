@@ -307,6 +307,13 @@ def test_a_class_s_year_of_study_is_not_remembered_even_from_an_earlier_release(
         )
 
 
+def test_a_contest_s_results_wait_for_an_answer_under_pledger_s_own_headers_too() -> None:
+    file = file_of(f"Name,Result\n{ADA},Gold\n{TOM},absent")
+    form = "kind=contest_award title=Cup date=2026-09-01"
+    assert read(file, form).rows == []
+    assert records(read(file, f"{form} rows:gold=yes rows:absent=-"), "result") == ["p0 Gold"]
+
+
 EXPORTS = {
     "Common Transfer File": (FILES / "ctf.xml").read_bytes(),
     "XML data": b"<school_data><pupil>Ada</pupil></school_data>",

@@ -124,7 +124,7 @@ def test_a_feed_joins_and_signs_as_the_manual_says(tmp_path: Path, nodes: Nodes)
     feed.say("workspace", "colleagues", "--join", "--shared-folder", tmp_path)
     [added] = founder.ask("workspace", "colleagues")["colleagues"]
     assert (added["key"], added["is_feed"]) == (made["key"], True)
-    fields = dict(pair.split("=") for pair in MARK_FIELDS)
+    fields = dict(pair.split("=") for pair in MARK_FIELDS) | {"school_year": "2026/2027"}
     marks.write_text(json.dumps({"pupil": "7a-01", "kind": "subject_result", "fields": fields}))
     assert feed.ask("import", marks, "--source", "marks", "--unattended")["recorded"] == 1
 
