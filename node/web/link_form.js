@@ -139,7 +139,8 @@ function choicesOf(slip, first, draft) {
   const isOpen = openSlipsOf(slip.child).includes(slip);
   const colour = isOpen && colouringOf(slip.child)(slip.seen.about);
   const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Load this school's records"), () => goToSlip(slip))];
-  const mayNeedName = isOpen && has(draft.names, slip.number);
+  const lacksName = slip === first && !slipsOf(slip.child).some(({name}) => name);
+  const mayNeedName = isOpen && (lacksName || has(draft.names, slip.number));
   const attributes = {type: "text", "data-slip": slip.number, value: draft.names[slip.number]};
   return [
     el("fieldset", {class: colour}, el("legend", {}, schoolOf(slip)), el("div", {class: "card list"}, rows)),
@@ -159,6 +160,7 @@ function choiceRows(slip, first) {
   if (!canJoin(slip, first))
     return row(soft(t("These records cannot be included in this link. To share them, open their slip separately.")));
   const records = slip.seen.records.filter((record) => mayShow(slip, record));
+  records.sort((one, other) => (other.fields.date || "").localeCompare(one.fields.date || ""));
   records.sort((one, other) => other.period.localeCompare(one.period) || isMark(other) - isMark(one));
   const rows = grouped(records, (record) => choiceName(slip, record)).map(([name, some]) =>
     choice("checkbox", "choice", name, isMark(some[0]) ? marksChoice(slip, some) : recordChoice(some[0]))
@@ -169,7 +171,8 @@ function choiceRows(slip, first) {
 }
 
 function recordChoice(record) {
-  const about = flat([resultOf(record), record.fields.category, yearText(record.period)]).join(" · ");
+  const when = record.fields.date ? dayText(record.fields.date, "short") : yearText(record.period);
+  const about = flat([resultOf(record), record.fields.category, when]).join(" · ");
   return [record.fields.title || lineOf(record), el("span", {class: "soft"}, about)];
 }
 
@@ -193,8 +196,14 @@ async function planOf(draft, first) {
     const records = slip.seen.records.filter(
       (record) => mayShow(slip, record) && draft.ticked.includes(choiceName(slip, record))
     );
-    if (records.length > RECORDS_MAX)
-      throw new Wrong(t("You chose too many records from {school}. Choose fewer years.", {school: schoolOf(slip)}));
+    if (records.length > RECORDS_MAX) {
+      document.querySelectorAll("form details").forEach((details) => (details.open = true));
+      const text = t(
+        "{school}: you chose {size} records, but a link holds at most {most}. Untick the marks of some years, and make another link for them.",
+        {school: schoolOf(slip), size: records.length, most: RECORDS_MAX}
+      );
+      throw new Wrong(text);
+    }
     if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
   }
   if (parts.length > PARTS_MAX + 1)

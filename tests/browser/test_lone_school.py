@@ -22,6 +22,7 @@ from tests.support.pupil_changes import at_work
 pytestmark = pytest.mark.slow
 
 EVERYTHING = "All marks and achievements"
+SUBJECTS = ("Алгебра", "Биология", "География", "Геометрия", "История", "Литература", "Физика", "Химия")
 
 
 @pytest.fixture(scope="module")
@@ -78,6 +79,7 @@ def test_the_family_sees_the_latest_and_shares_everything_with_one_tick(
 
         open_portfolio(browser, portfolio, VERA)
         browser.press(say("Share or print"), say("What do you want to show?"))
+        assert re.findall(r"· (\d+)\s", browser.one("fieldset").text) == ["27", "13", "12", "11"]
         browser.choose(say(EVERYTHING))
         browser.one("[name=choice]").click()
         assert not browser.one("[name=everything]").is_selected()
@@ -127,6 +129,40 @@ def test_the_schools_certificate_takes_one_tick_and_keeps_its_signatures(window:
     assert len(browser.texts(".won")) == 11 and "All 48 marks" in browser.text
     browser.run("document.querySelector('.document').className = 'document'")  # the layout of long lists
     check_signatures(browser)
+
+
+def test_too_many_records_for_one_tick_are_divided_as_advised(school: Computer, sit: Sit) -> None:
+    rows = "".join(
+        f"9А-001;{year}/{year + 1};q{quarter};{subject};ru5;5;term\n"
+        for year in range(2018, 2026)
+        for quarter in range(1, 5)
+        for subject in SUBJECTS
+    )
+    head = "local_id;school_year;term;subject_title;scale;value;result_type\n"
+    school.type("import", "--yes", school.file("quarters.csv", head + rows))
+    with at_work(school) as session:
+        pupil = session.known_pupil("9А-001")
+        _, [slip] = make_slips(session, [pupil], holder="guardian", scope="full", with_further=False)
+    window = sit(school, "en")
+    browser = window.browser
+    window.unlock()
+    window.find(pupil.name)
+    window.click("Certificate")
+    browser.choose(EVERYTHING)
+    window.click("Next")
+    assert re.search(rf"{pupil.name}: you chose \d+ records, but .* at most 256", browser.text)
+    browser.choose(EVERYTHING)
+    browser.choose("Marks for the school year 2018/2019")
+    window.click("Next")
+    assert "Open the certificate" in browser.text
+
+    open_first(browser, slip.link)
+    browser.press("Share or print", "What do you want to show?")
+    browser.choose(EVERYTHING)
+    browser.press("Make the link")
+    browser.wait_error("a link holds at most 256")
+    browser.choose("Marks of 2018/19")
+    browser.press("Make the link", "Your link is ready")
 
 
 def test_russian_slips_and_forms_have_no_english(window: OfficeWindow) -> None:

@@ -28,7 +28,8 @@ from ledger import crypto
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.portfolio import add, portfolio_records
 from ledger.records.record import Record
-from node.records.family.links import LINKS_MAX, RECORDS_MAX
+from ledger.records.slip import LINK_RECORDS_MAX
+from node.records.family.links import LINKS_MAX
 from node.records.family.slip_limits import CHANGES_A_YEAR, LIVE_MAX
 from node.service.service import Service
 from node.turns import Turns
@@ -74,7 +75,7 @@ def prepare(scratch: Path, size: Size) -> None:
         school.enter(*class_list, number=1000 + number)
     parent = opened(school.print_slip("anna"))
     for number in range(LINKS_MAX):
-        asked = terms(os.urandom(16) if number else LINK, *marks[:RECORDS_MAX], days=366)
+        asked = terms(os.urandom(16) if number else LINK, *marks[:LINK_RECORDS_MAX], days=366)
         assert parent.ask("link", **OF_FAMILY, **asked) == {}
     _FastSlip(school, parent).use_up_limits(marks)
     for hour in range(4):  # a record enters the log an hour after the record that it ends

@@ -20,6 +20,7 @@ from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, number_of, slip_id, slip_number
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import (
+    LINK_RECORDS_MAX,
     SECRET_BYTES,
     SEED_BYTES,
     format_seed,
@@ -142,8 +143,16 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
     """Have the node make a secret link that shows these records (hashes) for a year; return the link.
 
     The node does not receive the pupil's name. The family sees who made the certificate. Raises
-    `ProblemAnswer` if a record may not be shown.
+    `ProblemAnswer` if a record may not be shown, and `Usage` if there are too many.
     """
+    if len(records) > LINK_RECORDS_MAX:
+        raise Usage(
+            "{name}: you chose {size} records, but a certificate holds at most {most}. Tick only some school "
+            "years instead of everything, and make another certificate for the rest.",
+            name=pupil.name,
+            size=len(records),
+            most=LINK_RECORDS_MAX,
+        )
     address = address_for_families(session)
     secret, name_secret = os.urandom(SECRET_BYTES), os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
