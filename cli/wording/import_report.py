@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 
@@ -118,12 +119,14 @@ def left_out_lines(account: Account, format_reason: Callable[[str], str] = trans
             yield f"{where}{', '.join(cells)}: {format_reason(why)}"
 
 
-def value_lines(preview: Preview) -> Iterator[str]:
+def value_lines(preview: Preview, day_text: Callable[[str], str] = str) -> Iterator[str]:
     """Yield a line for each field that will be signed, with all values, including defaults."""
     for name, counts in preview.values.items():
+        if name == "result" and preview.plan:
+            counts = counts + Counter({say("empty"): len(preview.plan.drafts) - counts.total()})
         if name not in _HIDDEN_FIELDS:
             texts = (
-                value_text(name, value, {})
+                (day_text(value) if name in ("date", "shown_on") else value_text(name, value, {}))
                 + (f" (\N{MULTIPLICATION SIGN}{count})" if len(counts) > 1 else "")
                 for value, count in sorted(counts.items(), key=lambda pair: sort_key(pair[0]))
             )

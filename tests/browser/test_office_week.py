@@ -77,7 +77,7 @@ def test_the_errands_of_a_week(clerk: Clerk, sit: Sit, language: Language, with_
     # Yesterday's list belongs to another term
     press(say("Signed"))
     press("clerk-third.csv")
-    window.unfold(say("The same mistake is in every record of the list"))
+    window.unfold(say("Is the same mistake in every record of the list?"))
     window.fill("field-term", spoken(language, "q2"))
     press(say("Correct the record", count=2, plural="Correct all {count} records"))
     press(say("Sign"))
