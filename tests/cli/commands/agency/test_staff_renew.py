@@ -14,7 +14,7 @@ from ledger.days import day_number
 from node.service.folder import NODE_KEY_FILE
 from pledger.workspace.store.disputes import note_fetch_result
 from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import NOTICE, ROSTER, Clerk, at_work, clerk_of, grant
+from tests.support.clerks import NOTICE, ROSTER, ROSTER_2024, Clerk, at_work, clerk_of, grant
 from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.operator_commands import ask, founded, say
@@ -127,6 +127,7 @@ def test_the_office_says_in_words_that_rights_have_ended(registrar: Registrar, n
     assert "your rights have expired: ask the registrar" in " ".join(typed.output.split())
 
 
+@pytest.mark.usefixtures("since_2024")
 @pytest.mark.parametrize("page", ["classes", "year"])
 def test_a_page_that_is_loaded_again_knows_of_the_renewal(
     registrar: Registrar, new_clerk: Clerk, monkeypatch: pytest.MonkeyPatch, page: str
@@ -135,7 +136,7 @@ def test_a_page_that_is_loaded_again_knows_of_the_renewal(
     monkeypatch.setattr(OutboxSender, "send_when_due", lambda _: None)
     monkeypatch.setattr("cli.office.web.state.RIGHTS_WAIT_S", 60.0)
     registrar.grant(new_clerk, in_days(20))
-    new_clerk.type("import", new_clerk.file("class.csv", ROSTER), *NOTICE, "--yes")
+    new_clerk.type("import", new_clerk.file("class.csv", ROSTER_2024), *NOTICE, "--yes")
     with unlocked_office(new_clerk.home) as office:
         first_page(office)
         with at_work(new_clerk) as session:

@@ -157,7 +157,7 @@ def test_the_clerk_edits_ticks_and_signs_and_the_family_sees_the_record(desk: De
     assert "County Chess Championships" in desk.show_first() and picture_on(office) == PHOTO
     office.press("Check it")
     assert "Sign" not in office.buttons and scans_at(desk.clerk) == []
-    fill_in(office, {"date": "2020-01-01"}, seen="1")
+    fill_in(office, {"date": "2099-01-01"}, seen="1")
     assert "Sign" not in office.buttons
     fill_in(office, {"date": CHESS["date"], "result": "Second place"}, kind="sport_award")
     assert "Sign" in office.buttons and states(desk.mother) == [("waiting", "")]
