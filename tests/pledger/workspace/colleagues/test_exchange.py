@@ -32,7 +32,7 @@ from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, file_for, grant, live_records, stopped_node
 from tests.support.lying_node import lying_node
 from tests.support.memory_ledger import key
-from tests.support.pupil_changes import at_work, join, rename
+from tests.support.pupil_changes import at_work, join, move_up, rename
 from tests.support.staff_workspace import UNIT
 
 pytestmark = pytest.mark.usefixtures("two_marks")
@@ -247,6 +247,20 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
         taken = add_file(session, data, bytes.fromhex(colleague.key))
     assert (taken.entries, len(taken.pupils)) == (2, 3)
     assert {mark.hash for mark in marks(new)} == {mark.hash for mark in marks(clerk)}
+
+
+@pytest.mark.slow
+def test_a_first_file_moves_known_pupils_to_their_new_class(
+    clerk: Clerk, colleague: Clerk, folder: Path
+) -> None:
+    """The clerk has never had a file from the colleague."""
+    with at_work(clerk) as session:
+        data = file_for(session, bytes.fromhex(colleague.key))
+    with at_work(colleague) as session:
+        add_file(session, data)
+    move_up(colleague, "7а", "7б", "2026-10-01")
+    look(colleague, clerk)
+    assert clerk.classes()["7a-01"] == "7б"
 
 
 @pytest.mark.slow
