@@ -147,12 +147,13 @@ def read_enrolment(
     said: Mapping[str, bool],
     *,
     again: bool = False,
+    any_year: bool = False,
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
     ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled, and "" to
-    whether all other new children are. With ``again``
-    the children in the class register are enrolled again.
+    whether all other new children are. With ``again`` the children in the class register are enrolled again.
+    With ``any_year`` a row may state the class of an earlier school year.
     """
     refused = [
         stored
@@ -162,7 +163,7 @@ def read_enrolment(
     refused_pupils = [change.pupil for stored in refused for change in stored.changes]
     finder = _ChildFinder(session, refused_pupils, said, again=again)
     children = finder.with_second_numbers([finder.find(row) for row in rows])
-    drafts, problems = _drafts(session, children, notice)
+    drafts, problems = _drafts(session, children, notice, any_year=any_year)
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
 
 
@@ -186,7 +187,7 @@ def record_enrolment(
 
 
 def _drafts(
-    session: Session, children: Iterable[ListedChild], notice: ShownNotice
+    session: Session, children: Iterable[ListedChild], notice: ShownNotice, *, any_year: bool
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
     drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
@@ -211,7 +212,7 @@ def _drafts(
             draft = draft_row(row, kinds[kind], writer)
             if not isinstance(draft, Draft):
                 problems += draft
-            elif kind == "enrolment" and draft.period < year:
+            elif kind == "enrolment" and not any_year and draft.period < year:
                 problems.append(row.problem("date", earlier_year_fault(year)))
             else:
                 drafts.append(draft._replace(label=f"{draft.label} {kind}"))

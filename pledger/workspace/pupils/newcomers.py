@@ -61,7 +61,7 @@ class Newcomer:
     class_name: str
     """The name of the class, such as ``10A`` or "Sunflowers". Only its year of study is recorded."""
     since: datetime.date = field(kw_only=True)
-    """The first day in this class, within the current school year."""
+    """The first day in this class, and not at the school: certificates show the class for that day's year."""
     how: EntryType = field(kw_only=True)
     class_level: int | None = field(default=None, kw_only=True)
     """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new
@@ -74,12 +74,17 @@ class Newcomer:
 
 
 def read_newcomers(
-    session: Session, newcomers: Sequence[Newcomer], notice: ShownNotice, source: str = SOURCE
+    session: Session,
+    newcomers: Sequence[Newcomer],
+    notice: ShownNotice,
+    source: str = SOURCE,
+    *,
+    any_year: bool = False,
 ) -> Enrolment:
     """Compare children with the class register; return the drafts for the new children, and all problems.
 
     The first child is row 1, and a problem names an attribute of `Newcomer`. ``source`` stands in labels
-    where the name of a file would be.
+    where the name of a file would be. ``any_year`` is as in `read_enrolment`.
     """
     given, problems = list[tuple[Newcomer, Row]](), list[CellProblem]()
     usual_level = cache(partial(default_level, session.register))
@@ -90,7 +95,7 @@ def read_newcomers(
         problems += faults
         given += [] if faults else [(newcomer, row)]
     enrolment = read_enrolment(
-        session, [row for _, row in given], notice, {row.address: True for _, row in given}
+        session, [row for _, row in given], notice, {row.address: True for _, row in given}, any_year=any_year
     )
     problems += enrolment.problems
     for (newcomer, row), child in zip(given, enrolment.children, strict=True):

@@ -150,6 +150,7 @@ def test_paper_says_that_records_are_missing_and_never_why(clerk: Clerk) -> None
         assert reasons_on(office) == {"family_request"}
         office.press("all")
         assert "-incomplete-" in office.office.view().downloads[-1].name
+        open_pupil(office, ALENA)  # a slow download leaves its progress page on the screen
         office.follow("Report card")
         [sheet] = re.findall(r'<section class="report-card">.*</section>', office.html, re.DOTALL)
         assert "data-incomplete" in sheet and "request" not in sheet
