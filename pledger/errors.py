@@ -127,8 +127,10 @@ class CellProblem:
 
     @property
     def where(self) -> tuple[str, str]:
-        """The file (with the sheet) and the cell or row. The file is needed because each sheet has a row
-        2."""
+        """The file (with the sheet) and the cell or row.
+
+        The file is needed because each sheet has a row 2.
+        """
         return self.file, self.cell or str(self.row or "")
 
 

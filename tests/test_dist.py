@@ -97,8 +97,10 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, installed: Pa
 def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
     installed: Path, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The program has its own cli.py and node.py, on PYTHONPATH too. Another project's tool checks a
-    receipt."""
+    """The program has its own cli.py and node.py, on PYTHONPATH too.
+
+    Another project's tool checks a receipt.
+    """
     program, clerk = tmp_path / "program", english_clerk(tmp_path, nodes)
     shutil.copytree(installed / "share/pledger/examples", program)
     python, url = installed / "bin" / "python", clerk.agency.url

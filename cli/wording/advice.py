@@ -416,7 +416,8 @@ def todo_text(problem: CellProblem) -> str:
 
 def correction_command(problem: CellProblem) -> str | None:
     """Return the ``pledger correct`` command that updates a conflicting record to the values of the imported
-    row; None if there is nothing to correct."""
+    row; None if there is nothing to correct.
+    """
     if not (problem.existing and problem.correction):
         return None
     fields = [f"{name}={text}" for name, text in problem.correction]
@@ -424,8 +425,10 @@ def correction_command(problem: CellProblem) -> str | None:
 
 
 def signer_text(existing: ExistingRecord) -> str:
-    """Return who signed a record: "you", or the first digits of the key. Names of staff are not known
-    here."""
+    """Return who signed a record: "you", or the first digits of the key.
+
+    Names of staff are not known here.
+    """
     if existing.signer is None:
         return ""
     return say("you") if existing.is_own else existing.signer.hex()[:16]
@@ -445,7 +448,8 @@ def worded(problem: CellProblem) -> CellProblem:
 
 def cell_problem(problem: CellProblem) -> dict[str, Any]:
     """Return a problem as a JSON value: place, value, translated message, code, the record that
-    exists, and the command that corrects that record."""
+    exists, and the command that corrects that record.
+    """
     return {
         "file": problem.file,
         "row": problem.row,

@@ -34,7 +34,8 @@ _NOT_SENT = Sentence(
 
 def answer_of(recording: SubmitResult) -> Answer:
     """Return a command's output that says which records were added, already existed, were refused, or are
-    unsent."""
+    unsent.
+    """
     return Answer(
         value={
             "recorded": recording.recorded,

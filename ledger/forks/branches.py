@@ -111,7 +111,8 @@ class Branches:
 
     def contains(self, history: History, head: Head) -> bool:
         """Return whether ``history`` contains the state ``head``; raise `MissingData` if leaves are
-        missing."""
+        missing.
+        """
         place = bisect_left(history, head.era, key=_era)
         if place == len(history) or history[place].era != head.era:
             return head == START
@@ -157,7 +158,8 @@ class Branches:
 
     def covers(self, closed: Head, head: Head) -> bool:
         """Return whether the log state ``closed`` equals or continues the state ``head`` in the same era;
-        False if no known branch contains ``closed``."""
+        False if no known branch contains ``closed``.
+        """
         is_known = head == closed or self.holding(closed) is not None
         return is_known and head.era == closed.era and self.contains((closed,), head)
 

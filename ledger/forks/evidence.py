@@ -355,7 +355,8 @@ def _read_card(side: list[Any]) -> Card:
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
     """Raise `VerificationError` unless a root key signed both first leaves of an era, with different log
-    keys."""
+    keys.
+    """
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
         raise VerificationError(
@@ -435,6 +436,7 @@ def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tupl
 
 def accused_key(evidence: Sequence[bytes]) -> str:
     """Return which key signed two histories: "root key" if any evidence shows that, else "log key"; "" if
-    there is no evidence."""
+    there is no evidence.
+    """
     kinds = {parse_evidence(piece).kind for piece in evidence}
     return "root key" if "opening" in kinds else "log key" if kinds else ""

@@ -177,7 +177,8 @@ def _checked_portfolio(
     pseudonym: bytes, records: Sequence[Record], known: Knowledge, copies: Mapping[bytes, Copy]
 ) -> PortfolioRecords:
     """Return the family's keys and requests in a proof of erasure; raise `LedgerError` unless signatures
-    justify each record."""
+    justify each record.
+    """
     for record in records:
         _check_form(record, pseudonym, known.record_schema)
         if record.request is not None:
@@ -221,7 +222,8 @@ def _proven_erased(
     held: PortfolioRecords, known: Knowledge, copies: Mapping[bytes, Copy], today: datetime.date
 ) -> set[bytes]:
     """Return the copies that the holders of all slips with full rights asked to erase, once the last deadline
-    has passed."""
+    has passed.
+    """
     records = [copy.record for copy in copies.values()]
     own = PortfolioRecords(
         record_schema=known.record_schema,

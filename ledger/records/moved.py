@@ -27,7 +27,8 @@ _STOPS = ("consent_withdrawal", "restriction", "objection", "request")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirstPlace:
     """The context of a record on its original branch, before a fork's repair moved it: the pupil's portfolio,
-    the author and the day."""
+    the author and the day.
+    """
 
     portfolio: Portfolio
     author: RecordAuthor

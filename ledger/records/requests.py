@@ -204,7 +204,8 @@ class PortfolioRecords:
 
     def keys(self) -> dict[bytes, Record]:
         """Map each public key with which the family can now access this portfolio to the record that
-        registered the key. Stolen keys are left out."""
+        registered the key. Stolen keys are left out.
+        """
         records = self.live_of(KEY_KIND)
         return {
             bytes.fromhex(record.fields["key"]): record for record in records if not self.is_stolen(record)
@@ -246,8 +247,10 @@ class PortfolioRecords:
         return {slip_of(key) for key in self.keys().values()}
 
     def has_slip_ended(self, slip: str) -> bool:
-        """Return whether the slip with this id is ended or stolen. The answer is the same in
-        `including_ended`."""
+        """Return whether the slip with this id is ended or stolen.
+
+        The answer is the same in `including_ended`.
+        """
         return slip not in (self.original or self).slips()
 
     def printed(self, slip: str) -> Record | None:

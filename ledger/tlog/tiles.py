@@ -213,7 +213,8 @@ def first_difference(ours: HashReader, our_size: int, theirs: HashReader, their_
 
 def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes, bytes] | None) -> None:
     """Raise `Malformed` if the lists differ in length, `VerificationError` if they do not hash to the
-    ``parents``."""
+    ``parents``.
+    """
     if len(left) != len(right):
         raise Malformed(
             "expected the same number of hashes from both trees, got {size} and {other_size}",

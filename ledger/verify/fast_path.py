@@ -47,8 +47,10 @@ of records."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlainLeaves:
-    """Summary of a bundle of private leaves that passed the fast check. Rules that depend on earlier leaves
-    are not checked yet."""
+    """Summary of a bundle of private leaves that passed the fast check.
+
+    Rules that depend on earlier leaves are not checked yet.
+    """
 
     width: int
     prev: bytes
@@ -71,8 +73,10 @@ result."""
 
 
 def judge_later(bundle: bytes, width: int) -> Judge:
-    """Return a function that runs the fast check of a bundle of leaves (`judge_bundle`) when called. This is
-    the `JudgeAhead` that does no work in advance."""
+    """Return a function that runs the fast check of a bundle of leaves (`judge_bundle`) when called.
+
+    This is the `JudgeAhead` that does no work in advance.
+    """
     return lambda: judge_bundle(bundle, width)
 
 

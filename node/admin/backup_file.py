@@ -200,7 +200,9 @@ class _DecryptingReader:
         return piece
 
     def check_end(self) -> None:
-        """Raise `VerificationError` unless the last piece is there. The tar archive may end before the last
-        piece."""
+        """Raise `VerificationError` unless the last piece is there.
+
+        The tar archive may end before the last piece.
+        """
         while self.read(0):
             pass

@@ -15,8 +15,10 @@ from node.service.process import serve
 
 @contextmanager
 def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]]:
-    """Start the node in a thread, yield it with its URL, and stop it afterwards. Startup errors are
-    re-raised."""
+    """Start the node in a thread, yield it with its URL, and stop it afterwards.
+
+    Startup errors are re-raised.
+    """
     started: SimpleQueue[str | BaseException] = SimpleQueue()
     nodes: list[Node] = []
     stops: list[Callable[[], object]] = []

@@ -16,8 +16,10 @@ WAITING_MAX = 2048
 
 
 class JoinRequests:
-    """The waiting requests by check code. A flood from one network pushes out only that network's
-    requests."""
+    """The waiting requests by check code.
+
+    A flood from one network pushes out only that network's requests.
+    """
 
     def __init__(self, agency: str, rosters: Rosters) -> None:
         """Begin without requests, at the node of ``agency``."""
@@ -29,7 +31,8 @@ class JoinRequests:
 
     def add(self, raw: bytes, address: str, today: int) -> None:
         """Keep a request from the network ``address``; raise `Malformed` or `VerificationError` to refuse
-        it."""
+        it.
+        """
         request = parse_join_request(raw)
         request.check_current(self._rosters, today)
         if isinstance(request.applicant, NewStaff) and request.applicant.agency != self._agency:

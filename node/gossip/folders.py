@@ -186,8 +186,10 @@ class FolderPulls:
 
     @contextlib.contextmanager
     def _noting_pull_error(self, origin: Origin) -> Iterator[None]:
-        """Note why a log cannot be fetched, for the node's status. The other logs are fetched all the
-        same."""
+        """Note why a log cannot be fetched, for the node's status.
+
+        The other logs are fetched all the same.
+        """
         try:
             with contained("peer"):
                 yield

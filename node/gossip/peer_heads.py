@@ -1,5 +1,7 @@
-"""Remembers the log sizes and roots that other nodes reported last. They are unverified, and only trigger
-pulls."""
+"""Remembers the log sizes and roots that other nodes reported last.
+
+They are unverified, and only trigger pulls.
+"""
 
 from __future__ import annotations
 

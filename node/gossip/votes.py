@@ -33,7 +33,8 @@ ANSWER_S = 10.0
 
 class VoteCollector:
     """Gathers votes for the roster draft that this agency has signed, and applies new rosters without a
-    restart."""
+    restart.
+    """
 
     def __init__(
         self, config: Config, rosters: Rosters, gossip: Gossip, client: PeerClient, env: Environment
@@ -98,8 +99,10 @@ class VoteCollector:
             await self._gossip.take_roster(ballot.draft.version, (ballot.draft.raw, ballot.signed_note))
 
     async def _ask(self, agency: str) -> bytes | None:
-        """Return the votes that an agency's node shows; None without an answer. Gossip reports silent
-        nodes."""
+        """Return the votes that an agency's node shows; None without an answer.
+
+        Gossip reports silent nodes.
+        """
         with suppress(LedgerError, TimeoutError):
             async with asyncio.timeout(ANSWER_S):
                 return await self._client.drive(agency, fetch_votes)

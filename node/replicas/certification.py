@@ -53,7 +53,8 @@ def log_key(state: ChainState) -> NoteVerifier | None:
 
 def check_history(checkpoint: Checkpoint, root: bytes) -> None:
     """Raise `VerificationError` unless the stored leaves, up to the checkpoint's size, have the checkpoint's
-    root."""
+    root.
+    """
     if root != checkpoint.root:
         raise VerificationError(
             "{origin}: the log's key has signed two histories: the checkpoint of size {size} has root hash "

@@ -38,8 +38,10 @@ _lock = Lock()
 
 
 class Unforeseen(LedgerError):
-    """An internal error: the program raised an unexpected exception. It does not mean that the
-    data is wrong."""
+    """An internal error: the program raised an unexpected exception.
+
+    It does not mean that the data is wrong.
+    """
 
     def __init__(self, error: BaseException) -> None:
         super().__init__(
@@ -52,7 +54,8 @@ class Unforeseen(LedgerError):
 @contextmanager
 def contained(work: Work) -> Iterator[None]:
     """Convert any exception in the block other than a `LedgerError` into `Unforeseen`, and log it with
-    `note`."""
+    `note`.
+    """
     try:
         yield
     except LedgerError:

@@ -36,8 +36,10 @@ def json_bytes(value: object) -> bytes:
 
 
 def start() -> None:
-    """Write all later events to standard error. A background job in a terminal writes only warnings and
-    errors."""
+    """Write all later events to standard error.
+
+    A background job in a terminal writes only warnings and errors.
+    """
     handler = logging.StreamHandler()
     handler.addFilter(lambda record: record.levelno >= logging.WARNING or not is_background_job())
     handler.setFormatter(_JsonLines())

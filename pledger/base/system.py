@@ -163,7 +163,8 @@ def sync_folder(folder: Path) -> None:
 
 def forget_cached(stream: BinaryIO) -> None:
     """Drop a synced file from the system's cache, where possible, so that the next reads come from
-    the disk."""
+    the disk.
+    """
     if sys.platform == "linux":
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
@@ -265,7 +266,8 @@ def as_caller() -> Iterator[None]:
 
 def give_up_root() -> None:
     """Drop root permanently inside `as_owner`, so that an attacker who takes over this process cannot regain
-    it."""
+    it.
+    """
     if sys.platform == "linux":
         os.setresuid(*[os.geteuid()] * 3)
 
@@ -362,7 +364,8 @@ def unmounted_above(path: Path) -> Path | None:
 
 def cloud_folder_of(path: Path) -> Path | None:
     """Return the folder at or above ``path`` that a known cloud service synchronises; None if
-    there is none."""
+    there is none.
+    """
     named = {Path(os.environ[name]).resolve() for name in _CLOUD_VARIABLES if os.environ.get(name)}
     above = (path.resolve(), *path.resolve().parents)
     return next((folder for folder in above if folder in named or _CLOUD.fullmatch(folder.name)), None)

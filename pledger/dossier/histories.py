@@ -87,8 +87,10 @@ class PublishedBranch:
         return self.has_state(other.checkpoint.size, other.checkpoint.root)
 
     def has_state(self, size: int, root: bytes) -> bool:
-        """Return whether the first ``size`` leaves have this root. No tiles are read if ``size`` is the whole
-        branch."""
+        """Return whether the first ``size`` leaves have this root.
+
+        No tiles are read if ``size`` is the whole branch.
+        """
         end = self.checkpoint
         if not size:
             return root == EMPTY_ROOT

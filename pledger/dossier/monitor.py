@@ -205,7 +205,8 @@ class Monitor:
 
     def _ask(self, urls: Sequence[str], found: Round, agency: str | None = None) -> None:
         """Download a node's files from the first of its addresses that answers, unless this round has done
-        so."""
+        so.
+        """
         for url in urls:
             if url not in found.asked:
                 try:
@@ -281,7 +282,8 @@ class Monitor:
         self, verified: Verified, roster: Roster, found: Round, hour: int
     ) -> Iterator[Observation]:
         """Yield a finding for each log that is shorter on all nodes than in the copy, or has no
-        recent entry."""
+        recent entry.
+        """
         for agency, log in verified.logs.items():
             if agency not in roster.agencies:
                 continue

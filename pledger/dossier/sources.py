@@ -168,7 +168,8 @@ class HttpSource:
 
 class LimitedSource:
     """Limits the bytes and the time spent on an untrusted source, so that it cannot fill the disk or stall a
-    run."""
+    run.
+    """
 
     def __init__(self, source: Source, *, bytes_max: int, seconds_max: float) -> None:
         self._source = source

@@ -12,8 +12,10 @@ from pledger.drafts.names import plain_name, similar_names
 
 @cache
 def curricula() -> Mapping[str, tuple[tuple[str, ...], ...]]:
-    """Return the subjects of curricula by language. Each subject is a tuple of its names, the usual name
-    first."""
+    """Return the subjects of curricula by language.
+
+    Each subject is a tuple of its names, the usual name first.
+    """
     subjects_by_language = dict[str, list[tuple[str, ...]]]()
     for line in resources.files("pledger.drafts").joinpath("subjects.txt").read_text("utf-8").splitlines():
         if line.startswith("["):

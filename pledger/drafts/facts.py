@@ -56,8 +56,10 @@ class Fact:
 
 
 def fact_schemas(record_schema: RecordSchema) -> dict[str, dict[str, Any]]:
-    """Return a new JSON Schema of the fields for each kind that staff write. The school's code is
-    optional."""
+    """Return a new JSON Schema of the fields for each kind that staff write.
+
+    The school's code is optional.
+    """
     return {
         name: {
             **copy.deepcopy(dict(kind.schema)),
@@ -105,7 +107,8 @@ def draft_facts(
 
 def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str, str]]:
     """Convert values to the types that records store; also return an error for each value of an unsupported
-    type."""
+    type.
+    """
     values, faults = dict[str, Any](), dict[str, str]()
     for name, value in fields.items():
         if type(value) is str or type(value) is int:
@@ -120,8 +123,10 @@ def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str
 
 
 def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
-    """Return an error for each integer in a text field. The schema's own error, "7 given; it must be 7",
-    would confuse."""
+    """Return an error for each integer in a text field.
+
+    The schema's own error, "7 given; it must be 7", would confuse.
+    """
     return {
         name: Sentence(NO_TEXT, "int")
         for name, value in values.items()
@@ -132,8 +137,10 @@ def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
 def _content_of(
     fact: Fact, kind: Kind, writer: WriterContext, seen: dict[object, CheckedFields]
 ) -> CheckedFields:
-    """Check the fields of a fact, without the pupil. Results are cached in ``seen``, because most facts
-    repeat."""
+    """Check the fields of a fact, without the pupil.
+
+    Results are cached in ``seen``, because most facts repeat.
+    """
     values, faults = exact_values(fact.fields)
     school = writer.school_of(fact.pupil)
     key = kind.name, school, *values.items(), *faults.items()

@@ -32,8 +32,10 @@ patronymics."""
 
 @erasable_cache(maxsize=8192)  # a list of marks repeats each name many times
 def is_called(name: str, written: str) -> bool:
-    """Return whether a name ``written`` beside a local id is consistent with that pupil's name. ``Сказкина
-    А.`` is enough."""
+    """Return whether a name ``written`` beside a local id is consistent with that pupil's name.
+
+    ``Сказкина А.`` is enough.
+    """
     shorter, longer = sorted((words_of(name), words_of(written)), key=len)
     rest = [word for word in longer if word not in shorter]  # a shared surname does not also match an initial
     return all(word in longer or any(_words_match(word, other) for other in rest) for word in shorter)
@@ -156,7 +158,8 @@ def sort_key(name: str) -> tuple[str, str]:
 
 def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:
     """Return the words that remain after ``others`` are removed; None if ``words`` lacks a word of
-    ``others``."""
+    ``others``.
+    """
     remaining = list(words)
     for removed in others:
         match = next((word for word in remaining if _look_same(word, removed)), None)
@@ -278,7 +281,8 @@ def _class_before(year: str, class_name: str, earlier: str) -> str:
 @erasable_cache(maxsize=8192)
 def loose(class_name: str) -> str:
     """Return the name of a class in the form that is used for comparison: 8б, 8-Б, 8 «Б» and 08Б are
-    equal, but 1-1 and 11 are not."""
+    equal, but 1-1 and 11 are not.
+    """
     parts = re.split(r"(?<=\d)[\W_]+(?=\d)", class_name.casefold())
     return look_of("-".join(re.sub(r"[\W_]+", "", part) for part in parts)).lstrip("0")
 

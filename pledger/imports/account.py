@@ -12,8 +12,10 @@ from pledger.imports.reading import TableReading
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TableAccount:
-    """The outcome of each non-empty row of an imported table. Rows are identified by their number in the
-    sheet."""
+    """The outcome of each non-empty row of an imported table.
+
+    Rows are identified by their number in the sheet.
+    """
 
     file: str
     size: int

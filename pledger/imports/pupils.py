@@ -214,7 +214,8 @@ class PupilChooser:
         self, mention: Mention, main_class: str, needs_notice: bool
     ) -> tuple[tuple[KnownPupil, ...], str]:
         """Return the pupils that a row may refer to, and the reason to ask the user ("" if the match is
-        certain)."""
+        certain).
+        """
         pupils, class_name = self._found[mention], mention.class_name
         if not pupils:
             return (), Sentence("not in the class register: who is it?")

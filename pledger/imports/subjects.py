@@ -29,6 +29,8 @@ class Subjects:
         self._known = known_words | {plain(name): name for name in self.used}
 
     def find(self, text: str) -> str:
-        """Return the subject that the whole text names, or "". ``Татарская литература`` is not
-        ``Литература``."""
+        """Return the subject that the whole text names, or "".
+
+        ``Татарская литература`` is not ``Литература``.
+        """
         return self._known.get(plain(text), "")

@@ -48,7 +48,8 @@ VERSION_MAX = 10**6
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadRow:
     """A log's size and root hash on a node, with the certified size and the size that this node
-    has cosigned."""
+    has cosigned.
+    """
 
     agency: str
     era: int
@@ -85,7 +86,8 @@ RosterName = tuple[int, bytes]
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadList:
     """A node's list of its logs with their sizes and roots: all rows, or only the changed rows (``is_whole``
-    is false)."""
+    is false).
+    """
 
     ledger_id: bytes
     now_s: int
@@ -205,7 +207,8 @@ def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
 
 class HeadListHistory:
     """Keeps the current and recent versions of a node's list of logs, so that clients can be sent only the
-    changes."""
+    changes.
+    """
 
     def __init__(self, ledger_id: bytes) -> None:
         self._ledger_id = ledger_id

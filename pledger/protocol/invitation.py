@@ -58,7 +58,8 @@ class RosterFiles:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invitation:
     """The address of a node, with the ledger id and the roster hash against which the node's data is
-    verified."""
+    verified.
+    """
 
     url: str
     ledger_id: bytes

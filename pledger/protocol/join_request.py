@@ -89,7 +89,8 @@ class JoinRequest:
 
     def check_current(self, rosters: Sequence[Roster], today: int) -> None:
         """Raise `VerificationError` unless the request is for this chain of rosters, and is valid
-        ``today``."""
+        ``today``.
+        """
         if self.ledger_id != rosters[0].hash or all(one.hash != self.roster_hash for one in rosters):
             raise VerificationError(
                 "the request to join was made with an invitation to another ledger, or to a conflicting "
@@ -158,8 +159,10 @@ def fetch_join_request(check_code: str) -> Procedure[JoinRequest | None]:
 
 
 def fetch_votes() -> Procedure[bytes | None]:
-    """Return the signed note with the votes that a node holds for the next roster, or None. It is
-    unchecked."""
+    """Return the signed note with the votes that a node holds for the next roster, or None.
+
+    It is unchecked.
+    """
     response = yield Request(
         method="GET", path=VOTES_PATH, answer_bytes_max=PROBLEM_BYTES_MAX, media_type=TEXT
     )

@@ -89,7 +89,8 @@ class DeskChange(NamedSchool, frozen=True):
 
 class Decision(NamedProposal, frozen=True):
     """The arguments of ``answer``: the reason for declining a proposal, or the hash of the record made from
-    it."""
+    it.
+    """
 
     reason: Reason | Literal[""]
     record: bytes
@@ -120,8 +121,10 @@ class SealedProposal(ListedProposal, frozen=True):
 
 
 class DeskReport(MapForm, frozen=True):
-    """The answer to ``proposals``. Only the key that receives the proposals gets ``waiting`` and
-    ``muted``."""
+    """The answer to ``proposals``.
+
+    Only the key that receives the proposals gets ``waiting`` and ``muted``.
+    """
 
     desk: bytes
     """The staff key that receives proposals; no bytes if the school takes none."""

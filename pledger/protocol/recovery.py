@@ -62,8 +62,10 @@ class Copies(MapForm, frozen=True):
 
 
 class RecordOrigin(MapForm, frozen=True):
-    """The answer to ``origin``. Together with the receipt, it proves that authorised staff signed an entry's
-    records."""
+    """The answer to ``origin``.
+
+    Together with the receipt, it proves that authorised staff signed an entry's records.
+    """
 
     padding_seed: Hash
     hashes: Annotated[tuple[Hash, ...], bounded(1, RECORDS_MAX)]

@@ -365,8 +365,10 @@ def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
 
 
 def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tmp_path: Path) -> None:
-    """Both browsers print the page's address in the margin. Firefox shortens it, so a part must not be
-    there."""
+    """Both browsers print the page's address in the margin.
+
+    Firefox shortens it, so a part must not be there.
+    """
     school, club = county.slip("council"), county.slip("sport")
     address, link = bookmark(school, club), school.check_address(club.part(school))
     enter(phone, school, club)

@@ -56,7 +56,8 @@ class People:
     @property
     def user(self) -> NewUser:
         """The person at the keyboard, whose own agency is the district, and whose workspace is the
-        clerk's."""
+        clerk's.
+        """
         names = ("PLEDGER_PASSPHRASE", "PLEDGER_ROOT_PASSPHRASE")
         home = {"PLEDGER_HOME": str(self.folder / "clerk")}
         return NewUser(

@@ -31,7 +31,8 @@ def install(environment: Path, *words: object) -> None:
 
 def build(folder: Path) -> Path:
     """Build an sdist and its wheel in ``folder``, from a copy of what git would hand out; return the
-    wheel."""
+    wheel.
+    """
     if not (REPOSITORY / ".git").exists():
         pytest.skip("this is no checkout: what is here was handed out already")
     source = folder / "source"

@@ -1,5 +1,7 @@
-"""A restored node neither destroys nor shows on the strength of its backup. Nodes, commands and HTTP are
-real."""
+"""A restored node neither destroys nor shows on the strength of its backup.
+
+Nodes, commands and HTTP are real.
+"""
 
 from __future__ import annotations
 
@@ -241,7 +243,8 @@ def test_no_workspace_shows_an_erased_record_while_its_proof_waits_for_a_colleag
 
 def add_proof(node: Node, proof: ErasureProof, *, days: int, since: int) -> None:
     """Send a proof as if the school had caught up after a loss that is ``days`` days ahead, of all that
-    happened from ``since`` days ahead."""
+    happened from ``since`` days ahead.
+    """
     day = day_number(today())
     loss = Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
     with patch.object(Losses, "all", return_value=[loss]):
@@ -266,7 +269,8 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
 
 def test_who_has_seen_a_printed_slip_cannot_erase_by_a_proof(district: District) -> None:
     """The first run of the node stands for a clerk who signs an opening and a request with the printed
-    key."""
+    key.
+    """
     clerk, result = district.clerk, RESULTS.replace("7a-01", "7b-01")
     clerk.ask("import", "--yes", clerk.file("more.csv", result))
     [printed] = slips_of(clerk, "7b-01")

@@ -173,8 +173,10 @@ def memory() -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def drill(memory: Path) -> Iterator[Drill]:
-    """Yield an agency in its second era, with a file of each sort. Its copy "killed" has SQLite's side
-    files."""
+    """Yield an agency in its second era, with a file of each sort.
+
+    Its copy "killed" has SQLite's side files.
+    """
     base, nodes = memory / "now", Nodes()
     agency = founded(base)["district"]
     made = Drill(base, agency, clerk_of(agency, base / "clerk"), set(), [], {}, count(1))

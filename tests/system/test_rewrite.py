@@ -1,5 +1,6 @@
-"""All three agencies go back to an old state together, and so remove an entry. Whoever remembers catches
-them.
+"""All three agencies go back to an old state together, and so remove an entry.
+
+Whoever remembers catches them.
 
 The outside witness is aics-witness, which others wrote.
 """

@@ -69,8 +69,10 @@ class Windows:
         }
 
     def control(self, *command: str, locale: str = WESTERN) -> int:
-        """Run a program of Wine, and return its exit code. It gets no pipe: its servers would keep it
-        open."""
+        """Run a program of Wine, and return its exit code.
+
+        It gets no pipe: its servers would keep it open.
+        """
         nothing = subprocess.DEVNULL
         streams = {"stdin": nothing, "stdout": nothing, "stderr": nothing}
         environment = {**self._environment, "LC_ALL": locale}
@@ -89,8 +91,10 @@ class Windows:
     def start(
         self, *command: object, variables: Mapping[str, str] | None = None, **options: Any
     ) -> Iterator[subprocess.Popen[bytes]]:
-        """Yield a running program, and kill it afterwards. Its streams are pipes, unless ``options``
-        differ."""
+        """Yield a running program, and kill it afterwards.
+
+        Its streams are pipes, unless ``options`` differ.
+        """
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         environment = {**self._environment, **(variables or {})}
         words = [*ON_ONE_CORE, "wine", *map(str, command)]
@@ -115,8 +119,10 @@ class Windows:
 
 @contextlib.contextmanager
 def windows_in(folder: Path) -> Iterator[Windows]:
-    """Yield a new computer with pledger. Afterwards end all its processes, and delete its gigabyte of
-    files."""
+    """Yield a new computer with pledger.
+
+    Afterwards end all its processes, and delete its gigabyte of files.
+    """
     if not all(map(shutil.which, PROGRAMS)):
         pytest.skip("needs micromamba, and from Debian: nsis wine wine64 binutils-mingw-w64-x86-64")
     windows = Windows(folder)

@@ -115,8 +115,10 @@ def invite(school: str | None, issuer: str | None, url: str | None, directory: P
 
 
 def _staff_steps(config: Config, invitation: Invitation) -> list[Step]:
-    """Return the instructions for new staff. On the node's own computer their command gets ``--home``,
-    because the default workspace may be in use."""
+    """Return the instructions for new staff.
+
+    On the node's own computer their command gets ``--home``, because the default workspace may be in use.
+    """
     home = ["--home", "FOLDER"] if is_on_loopback(invitation.url) else []
     school = [] if invitation.unit else ["--school", "SCHOOL"]
     until = end_of_school_year(now().date())

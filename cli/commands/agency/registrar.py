@@ -614,7 +614,8 @@ def recorded_command(
     passphrase_file: Path | None,
 ) -> None:
     """Estimate which schools have recorded their marks, from the number of records that their staff have
-    signed."""
+    signed.
+    """
     from node.admin.grants import count_records, open_agency
 
     today = now().date()

@@ -100,8 +100,9 @@ def correct_command(
 @offline_option
 @with_session
 def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes: bool, offline: bool) -> None:
-    """Withdraw a record, or a whole entry that was signed on this computer. Any changes that it made to the
-    class register are undone.
+    """Withdraw a record, or a whole entry that was signed on this computer.
+
+    Any changes that it made to the class register are undone.
 
     If a record was entered for the wrong pupil, move it instead: open the pupil's page in pledger office.
     """

@@ -235,7 +235,8 @@ def _entry_ids_with(findings: Sequence[ReceiptFinding], word: str) -> list[str]:
 @with_session
 def list_command(session: Session) -> None:
     """List every entry signed in this workspace, with its status: waiting, accepted, certified, or refused
-    (with the reason)."""
+    (with the reason).
+    """
     update_receipts(session)
     entries = session.outbox.entries()
     columns = ["entry", "signed", "waits", "state", "records", "kinds", "reason"]
@@ -303,8 +304,9 @@ def discard_command(session: Session, entry: str, yes: bool) -> None:
 @yes_option
 @with_session
 def only_here_command(session: Session, yes: bool) -> None:
-    """Confirm that this is now the only workspace that uses your key. Load the other workspace's class
-    register here first.
+    """Confirm that this is now the only workspace that uses your key.
+
+    Load the other workspace's class register here first.
 
     If the same key is used in two workspaces, a child can be enrolled twice under different pseudonyms,
     because neither workspace knows whom the other has enrolled. If the other workspace signs anything again,
@@ -351,7 +353,8 @@ def _waiting_time(stored: OutboxEntry) -> str:
 
 def _kinds_text(stored: OutboxEntry) -> str:
     """Return the kinds of an entry's records, joined by commas; "governance" for an entry without such
-    records."""
+    records.
+    """
     return ", ".join(dict.fromkeys(record.kind for record in stored.records)) or say("governance")
 
 
@@ -388,8 +391,9 @@ def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
 @yes_option
 @with_session
 def hidden_command(session: Session, named: tuple[str, ...], keep: bool, destroy: bool, yes: bool) -> None:
-    """List the records that are hidden because the node reports them as destroyed but gives no proof. You can
-    keep or destroy them.
+    """List the records that are hidden because the node reports them as destroyed but gives no proof.
+
+    You can keep or destroy them.
 
     Ask the family first. If the family did not request an erasure, keep the records and tell the agency's
     operator.

@@ -153,7 +153,8 @@ def confirm_plan(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
 
 def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     """Return lines that count the pupils to enrol by class, and a table of the children who need
-    attention."""
+    attention.
+    """
     classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items())
     plan = say(
         "{count} pupil to enrol, by class: {classes}",

@@ -186,8 +186,9 @@ def prove_command(
     home: Path,
     passphrase_file: Path | None,
 ) -> None:
-    """Save a proof of one record for a third party. It contains the record's shareable fields, a Merkle proof
-    and the receipt.
+    """Save a proof of one record for a third party.
+
+    It contains the record's shareable fields, a Merkle proof and the receipt.
 
     The proof contains no name and no pseudonym. The recipient checks it with pledger verify. If this kind of
     record may be shown to anybody, the node also signs the proof, so that digital wallets can use it.

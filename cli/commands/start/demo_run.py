@@ -123,8 +123,10 @@ class DemoRun:
                 )
 
     def wait(self, is_done: Callable[[], object], timeout_s: float = WAIT_TIMEOUT_S) -> None:
-        """Wait until ``is_done`` returns true. Raises `StoreError` after ``timeout_s``, or if a process
-        ends."""
+        """Wait until ``is_done`` returns true.
+
+        Raises `StoreError` after ``timeout_s``, or if a process ends.
+        """
         deadline = time.monotonic() + timeout_s
         while True:
             self.check_processes()

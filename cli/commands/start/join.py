@@ -1,5 +1,6 @@
 """``pledger join``: asks to join a ledger, as staff of a school, as an agency, or to hold the recovery
-key."""
+key.
+"""
 
 from __future__ import annotations
 

@@ -120,8 +120,10 @@ def write_recovery_key(target: Path, options: AgencyOptions, passphrase_file: Pa
 
 
 def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
-    """Resume an agency's unfinished application: fetch and return the ledger that it asked to join. A newly
-    ``typed`` invitation replaces the first one's address."""
+    """Resume an agency's unfinished application: fetch and return the ledger that it asked to join.
+
+    A newly ``typed`` invitation replaces the first one's address.
+    """
     unfinished = setup.read_unfinished(options.directory)
     if unfinished is None or not unfinished.invitation:
         raise Usage("{directory} already contains an agency: choose another --dir", options.directory)

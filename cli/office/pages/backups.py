@@ -74,14 +74,19 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
 
 @routes.post("backup/back", needs_node=False)
 def restore(office: Office, request: PageRequest) -> Answer:
-    """Restore the backup at the typed path. On a computer without a key, also unlock the office with the
-    backup's passphrase."""
+    """Restore the backup at the typed path.
+
+    On a computer without a key, also unlock the office with the backup's passphrase.
+    """
     signer = office.signer
     passphrase = next(iter(request.texts("passphrase")), "")
 
     def own_key() -> SigningKey:
-        """Return the unlocked staff key. Raise `Undone` if there is none: a user without the passphrase must
-        not change a workspace that was created in the meantime."""
+        """Return the unlocked staff key.
+
+        Raise `Undone` if there is none: a user without the passphrase must not change a workspace that was
+        created in the meantime.
+        """
         if signer is None:
             raise Undone("this computer already has a key: enter your passphrase first")
         return signer

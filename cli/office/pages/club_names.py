@@ -23,8 +23,10 @@ routes = Routes()
 
 @routes.form("pupils/{pupil}/club", pupil_in, task="give_names")
 def save_name(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Ask for a club's check code, then save an encrypted file with one pupil's name for that club. The file
-    name does not identify the pupil."""
+    """Ask for a club's check code, then save an encrypted file with one pupil's name for that club.
+
+    The file name does not identify the pupil.
+    """
     if not pupil.is_here:
         return NOT_OFFERED
     title, sender = say("Give the child's name to a club"), sender_code(office.view().own_key)

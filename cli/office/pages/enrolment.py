@@ -186,7 +186,8 @@ def correct_enrolments(office: Office, request: PageRequest) -> Job:
 @routes.form("pupils/{pupil}/twice", pupil_in, task="join_pupils")
 def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask for the other number of a child who was enrolled twice, then show the record that links both
-    numbers for signing."""
+    numbers for signing.
+    """
     view, title = office.view(), say("Enrolled twice")
     other = pupil_at(view, request.text("other"))
     if other is None:

@@ -162,7 +162,9 @@ def _record_in(
 
 def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredRequest) -> GoTo:
     """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
-    Add a note if a colleague still has to confirm the request."""
+
+    Add a note if a colleague still has to confirm the request.
+    """
     text = say(
         "The family's request is not in force yet. A colleague must confirm it by {until}, by entering the "
         "number {number} under «Confirm a request».",
@@ -202,7 +204,8 @@ def _arguments(
     office: Office, session: Session, view: WorkspaceView, request: PageRequest, pupil: Pupil, name: str
 ) -> dict[str, Any]:
     """Build the arguments of a family's request ``name`` (such as erase or dispute) from the submitted form;
-    raise `Usage` if the user has left out a choice."""
+    raise `Usage` if the user has left out a choice.
+    """
     kinds = sorted(set(request.texts("kinds")))
     if name in ("erase", "allow") and not kinds:
         raise Usage("choose at least one kind of record")

@@ -1,5 +1,6 @@
 """Lists the rows from the school's electronic journal that a feed could not sign, and applies the clerk's
-decisions."""
+decisions.
+"""
 
 from __future__ import annotations
 
@@ -67,8 +68,10 @@ _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShownFeedCase:
-    """The texts shown for a row that needs a decision. Pupil and record come from this computer's data, not
-    from the feed."""
+    """The texts shown for a row that needs a decision.
+
+    Pupil and record come from this computer's data, not from the feed.
+    """
 
     name: str
     source: str
@@ -80,7 +83,8 @@ class ShownFeedCase:
 
 def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
     """Return the texts for an automatically imported row that needs a decision; None if the journal has
-    dropped a record that this computer lacks or hides."""
+    dropped a record that this computer lacks or hides.
+    """
     pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
@@ -111,7 +115,8 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
 
 def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     """Return the home page's warnings about automatic imports: the number of rows that need a decision, and
-    each failing or silent source with the time of its last successful run."""
+    each failing or silent source with the time of its last successful run.
+    """
     now_ms = int(office.now().timestamp() * 1000)
     lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]
     return {

@@ -1,5 +1,6 @@
 """Lists the records that the node claims to have destroyed without proof of a request, and lets the user keep
-or destroy the local copies."""
+or destroy the local copies.
+"""
 
 from __future__ import annotations
 

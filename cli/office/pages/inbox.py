@@ -122,8 +122,10 @@ def show_photo(office: Office, request: PageRequest, received: ReceivedProposal)
 
 @routes.form(PAGE + "/{proposal}", _proposal_in, fills_form=True)
 def review_proposal(office: Office, request: PageRequest, received: ReceivedProposal) -> Job:
-    """Show an achievement that a family proposed in a form. Once the clerk has confirmed seeing the original
-    document, show the record for signing."""
+    """Show an achievement that a family proposed in a form.
+
+    Once the clerk has confirmed seeing the original document, show the record for signing.
+    """
     kind, typed, path = request.text("kind"), typed_in(request), _path_in(request)
     if kind not in _offered_kinds(office) or received.pupil is None:
         return _review_page(office, request, received, received.kind, received.typed)

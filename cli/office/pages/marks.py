@@ -74,8 +74,10 @@ class MarkColumn:
 
 @routes.form("marks/{class}/{year}", class_of_year_in, task="give_marks", fills_form=True)
 def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) -> Job:
-    """Show a form for a class's marks in one subject and term. Once it is submitted, show the new and changed
-    marks for signing."""
+    """Show a form for a class's marks in one subject and term.
+
+    Once it is submitted, show the new and changed marks for signing.
+    """
     column = _column_of(office, request, school_class)
     if column is None:
         return GoTo(f"class/{request.text('class')}")
@@ -91,7 +93,8 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
 
 def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
     """Return a class's recorded and typed marks in the form's subject and term; None without a subject, a
-    valid term or pupils."""
+    valid term or pupils.
+    """
     view, term, named = office.view(), request.text("term"), clean(request.text("subject"))
     book, end = chosen_book(office, request)
     marks, subject = book.of_class(school_class, end), view.lists.subject(named) or named
@@ -200,7 +203,8 @@ def _propose_list(
     corrections: Sequence[Record] = (),
 ) -> Answer:
     """Return the signing page for typed records, with any warnings and the pupils who already have the
-    record."""
+    record.
+    """
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
     notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)
     records = [*corrections, *(record for _, record in listed.new)]

@@ -1,5 +1,6 @@
 """Guides the user into a new school year: a draft is prepared from June, and each step is signed when it is
-due."""
+due.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +53,8 @@ STAY = "stay"
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClassSteps:
     """A class's row in the new-year form: the move or leaving that applies to most pupils, and each pupil's
-    exception, if any."""
+    exception, if any.
+    """
 
     name: str
     address: str
@@ -196,7 +198,8 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
 @routes.post("year/check", task="new_year")
 def check_step(office: Office, request: PageRequest) -> Job:
     """Show for signing the records that are due in one step of the new year: ``leave``, ``move`` or
-    ``enrol``."""
+    ``enrol``.
+    """
     name = request.text("step")
     if name not in ("leave", "move", "enrol"):
         return GoTo(PAGE)

@@ -37,8 +37,10 @@ def show_progress(office: Office, request: PageRequest) -> Answer:
 
 @routes.post("offline")
 def continue_offline(office: Office, request: PageRequest) -> Answer:
-    """Cancel the running job's requests to the node, so that it continues offline. Signed entries stay
-    queued."""
+    """Cancel the running job's requests to the node, so that it continues offline.
+
+    Signed entries stay queued.
+    """
     running = office.worker.running
     if running is None:
         return GoTo("classes")

@@ -16,8 +16,10 @@ routes = Routes()
 
 @routes.form("shared")
 def show_shared(office: Office, request: PageRequest) -> Job:
-    """Ask for the number that a family gave the school, and for the agency that keeps the records. Then fetch
-    and show the shared records without storing them."""
+    """Ask for the number that a family gave the school, and for the agency that keeps the records.
+
+    Then fetch and show the shared records without storing them.
+    """
     number, agency = request.text("digits"), request.text("agency")
     if not (number and agency):
         return _number_form(office, request)

@@ -206,8 +206,10 @@ def show_waiting_request(office: Office, request: PageRequest) -> Job:
 def _confirmation_page(
     office: Office, session: Session, found: UnconfirmedRequest, *, is_other: bool = False
 ) -> Page:
-    """Return the page that asks a second staff member to confirm. ``is_other`` means the wrong scan was
-    chosen."""
+    """Return the page that asks a second staff member to confirm.
+
+    ``is_other`` means the wrong scan was chosen.
+    """
     pupil, waiting = pupil_of(session, found), office.keep(found)
     rows = rows_about(office.view(), pupil)
     disputed = [line for signed, _, line in rows if signed.record.hash.hex() == found.disputed]

@@ -172,7 +172,8 @@ def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
 
 def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
     """Yield source row, pupil and reason for each record that the node refused in an entry, except
-    repetitions."""
+    repetitions.
+    """
     problem, stored = outcome.problem, outcome.stored or outcome.signed
     assert problem is not None
     pseudonyms = {record.hash: record.pseudonym for record in stored.records}

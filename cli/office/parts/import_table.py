@@ -116,8 +116,11 @@ def cells_of(preview: Preview) -> CellVerdicts:
 
 
 def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
-    """Return a file's tables for the preview. Unless ``shows_all``, a long table keeps only its first rows
-    and the rows that have an error, a question or a checkbox."""
+    """Return a file's tables for the preview.
+
+    Unless ``shows_all``, a long table keeps only its first rows and the rows that have an error, a question
+    or a checkbox.
+    """
     cells, tables = cells_of(preview), list[SheetTable]()
     for table in preview.reading.tables:
         layout, shown, plain_rows = table.layout, list[SheetRow](), 0

@@ -43,8 +43,10 @@ def chosen_scans(office: Office, records: Sequence[Record]) -> tuple[list[bytes]
 
 
 def suffix_of(scan: bytes | None) -> str:
-    """Return the file extension that matches a scan's first bytes; "" for no scan. The original file name is
-    not stored, because it may contain a pupil's name."""
+    """Return the file extension that matches a scan's first bytes; "" for no scan.
+
+    The original file name is not stored, because it may contain a pupil's name.
+    """
     if scan is None:
         return ""
     return next((suffix for start, suffix in _SUFFIXES.items() if scan.startswith(start)), "bin")

@@ -105,8 +105,10 @@ class AccessGuard:
         )
 
     def number(self, page: str, lock_count: int, action: str) -> str:
-        """Register a form on ``page``, and return its random token. Beyond `NUMBERS_MAX`, drop the oldest
-        form."""
+        """Register a form on ``page``, and return its random token.
+
+        Beyond `NUMBERS_MAX`, drop the oldest form.
+        """
         if len(self.forms) >= NUMBERS_MAX:
             del self.forms[next(iter(self.forms))]
         number = secrets.token_urlsafe(12)

@@ -46,5 +46,6 @@ class ErasedEntries:
 
     def of(self, authors: Iterable[bytes]) -> dict[bytes, int]:
         """Map the id of each of these authors' entries with an erased record to a journal offset that follows
-        the entry's last erasure."""
+        the entry's last erasure.
+        """
         return {name: offset for key in authors for name, offset in self._by_author.get(key, {}).items()}

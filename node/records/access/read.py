@@ -169,7 +169,8 @@ class RecordAccess:
 
     def hidden_after_leaving(self, portfolio: Portfolio) -> set[bytes]:
         """Return the hashes of the results that are hidden from all but their issuer because the pupil has
-        left the school (`ledger.records.leaving`)."""
+        left the school (`ledger.records.leaving`).
+        """
         return hidden_after_leaving(portfolio, self._logged)
 
     def _logged(self, record: Record) -> Logged:
@@ -340,7 +341,8 @@ class RecordAccess:
 
     def hidden(self, author: Author, marks: Set[bytes], today: datetime.date) -> list[bytes]:
         """Return the hashes of the records at these schools that are hidden pending erasure, and that the
-        author's computer may have copied. This includes records hidden by a resent erasure proof."""
+        author's computer may have copied. This includes records hidden by a resent erasure proof.
+        """
         scopes, hashes = self.admission().scopes_of(author), set[bytes]()
         erasing = {act.pseudonym for act in self.erasures_asked(marks)}
         for pseudonym in erasing | self.losses.pupils_with_proven(marks):

@@ -123,7 +123,8 @@ class ErasureProofs:
 
     def _reasons_for(self, pseudonym: bytes, scopes: Iterable[Scope]) -> Iterator[_Reason]:
         """Yield the justifications of erasures of those kinds of record that staff with these rights may
-        hold."""
+        hold.
+        """
         own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
         kinds = self.access.contents.record_schema.kinds
         readable = {

@@ -83,7 +83,8 @@ class Families:
 
     def child_of(self, key: bytes) -> bytes | None:
         """Return the pseudonym of the pupil to whom a family key belongs, even if it was cancelled; else
-        None."""
+        None.
+        """
         record = self.access.found_by(KEY_ALIAS + key.hex())
         return record.pseudonym if record is not None and record.kind == KEY_KIND else None
 

@@ -136,7 +136,8 @@ class Proposals:
 
     def report(self, author: Author, school: str) -> Steps[dict[str, Any] | None]:
         """Tell a clerk whose key receives the school's proposals; list the waiting proposals only to that
-        key."""
+        key.
+        """
         mark = mark_of(school)
         if not self._kinds_of(author.key, mark):
             return None
@@ -213,7 +214,8 @@ class Proposals:
 
     def _kinds_of(self, key: bytes, school: bytes) -> list[str]:
         """Return the kinds of proposal that a key could record at a school; none unless it is a clerk's
-        there."""
+        there.
+        """
         kinds = self.access.contents.record_schema.kinds
         author = self.access.judge_key(key, self.day) if key else None
         if not isinstance(author, Author) or KEY_KIND not in kinds:

@@ -350,7 +350,8 @@ class Admission:
 
     def _reuse_violations(self, record: Record, owners: Mapping[str, Record]) -> Sequence[Violation]:
         """Return a violation if the log or ``owners`` has a record's family key in another record, or its
-        form or share for another pupil."""
+        form or share for another pupil.
+        """
         for alias in aliases_of(record):
             if alias.startswith(KEY_ALIAS) and self._is_key_taken(alias, record, owners):
                 text = Sentence("this family key belongs to another family, or has been used before")

@@ -256,8 +256,10 @@ class KeyStore:
         return mac.digest()
 
     def school_tag(self, name: bytes, purpose: str) -> bytes:
-        """Return the keyed hash that indexes a school's rows in a table. ``name`` is the school's mark (the
-        hash of its code) or the pseudonym of one of its pupils."""
+        """Return the keyed hash that indexes a school's rows in a table.
+
+        ``name`` is the school's mark (the hash of its code) or the pseudonym of one of its pupils.
+        """
         return self.identity_tag(name[:MARK_BYTES] * 2, codec.encode([purpose]))
 
     def masked(self, entry_id: bytes, seed: bytes) -> bytes:

@@ -90,8 +90,9 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 
 
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:
-    """Yield the ids of a log's entries whose private contents this node lacks. ``state`` is the end of the
-    log.
+    """Yield the ids of a log's entries whose private contents this node lacks.
+
+    ``state`` is the end of the log.
 
     Such entries were recovered from other agencies' copies. Entries of the node itself are left out, because
     nobody can resend their contents.

@@ -87,7 +87,8 @@ class CatchingUp:
 
     def note_all_resent(self, loss_id: bytes, author: Author, hour: int) -> dict[str, Any]:
         """Record that a member of staff has finished resending; raise `Refused` unless ``loss_id`` is the
-        latest data loss."""
+        latest data loss.
+        """
         loss = self.access.losses.newest
         if loss is None or loss.id != loss_id:
             raise not_restored()

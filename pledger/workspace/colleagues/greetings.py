@@ -49,7 +49,8 @@ Stage: TypeAlias = Literal["", "waiting", "added", "expired", "contested"]
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Terms:
     """The settings for a colleague: the name, the last day of the exchange, and whether only names are
-    shared."""
+    shared.
+    """
 
     name: str
     until: str = ""
@@ -94,14 +95,16 @@ class OwnCode:
 
     def is_open(self, today: int) -> bool:
         """Return whether colleagues can still use the code: it has not expired, and no second key has used
-        it."""
+        it.
+        """
         return today <= self.last_day and not self.is_contested
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Greeting:
     """An unanswered message in the shared folder, by which this workspace offers to add somebody as a
-    colleague."""
+    colleague.
+    """
 
     code: str = field(repr=False)
     terms: Terms

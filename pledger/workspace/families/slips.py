@@ -192,7 +192,8 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
 
 def _name_hash(pupil: Pupil, seed: bytes) -> bytes:
     """Hash a pupil's name with a secret from the access slip's ``seed``, so that the slip's record does not
-    reveal the name."""
+    reveal the name.
+    """
     return name_hash(pupil.name, name_secret(seed))
 
 

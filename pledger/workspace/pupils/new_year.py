@@ -62,8 +62,10 @@ def step_into(class_name: str, level: str, day: str = "") -> Step:
 
 
 def step_up(pupil: Pupil) -> Step:
-    """Propose next year's class for a pupil who moves up. The step is empty if a person has to choose the
-    class."""
+    """Propose next year's class for a pupil who moves up.
+
+    The step is empty if a person has to choose the class.
+    """
     class_name = next_class(pupil)
     return step_into(class_name, str(pupil.level_number + 1)) if class_name else Step()
 

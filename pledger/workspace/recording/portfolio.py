@@ -105,8 +105,10 @@ def waiting_records(session: Session, pupil: Pupil) -> list[SignedRecord]:
 def signed_records(
     register: Register, entries: Sequence[OutboxEntry], records: Iterable[Record]
 ) -> Iterator[SignedRecord]:
-    """Yield those of ``records`` that are in ``entries``, in their order. ``entries`` must not include
-    refused ones."""
+    """Yield those of ``records`` that are in ``entries``, in their order.
+
+    ``entries`` must not include refused ones.
+    """
     local_ids = {pseudonym: local_id for local_id, pseudonym in register.pseudonyms().items()}
     places = dict[bytes, tuple[str, str, RecordState]]()
     for stored in entries:

@@ -34,8 +34,10 @@ def add_subject(session: Session, typed: str, *, is_apart: bool = False) -> None
 
 
 def add_marks(session: Session, typed: Sequence[str]) -> None:
-    """Add marks to the school's own scale, in their order. Raises `Usage` for an unfit text, and adds
-    none."""
+    """Add marks to the school's own scale, in their order.
+
+    Raises `Usage` for an unfit text, and adds none.
+    """
     texts, lists = [_checked(session, "value", text) for text in typed], read_lists(session.store)
     decide(
         session.store,

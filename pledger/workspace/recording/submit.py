@@ -145,7 +145,8 @@ def submit_entries(
     offline: bool,
 ) -> SubmitResult:
     """Store signed entries, send all waiting entries unless ``offline``, and return the result for
-    ``entries``."""
+    ``entries``.
+    """
     session.store_entries(entries, named)
     if offline or not entries:
         return submit_result(entries, None, drafts)

@@ -80,8 +80,10 @@ class Erased:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ErasureNews:
-    """The node's unverified list of what families have had hidden or erased. It is used only to
-    explain gaps."""
+    """The node's unverified list of what families have had hidden or erased.
+
+    It is used only to explain gaps.
+    """
 
     groups: tuple[ErasedGroup, ...] = ()
     asked_about: bytes = b""

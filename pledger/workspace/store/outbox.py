@@ -165,8 +165,10 @@ class OutboxEntry:
 
 
 class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
-    """The entries known to be in the log up to ``leaf``. Any log that contains this leaf contains
-    them all."""
+    """The entries known to be in the log up to ``leaf``.
+
+    Any log that contains this leaf contains them all.
+    """
 
     leaf: bytes = b""
     ids: frozenset[bytes] = frozenset()
@@ -174,7 +176,8 @@ class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
 
 class CutOffEntries(ListForm, frozen=True, kw_only=True):
     """The entries after the cut-off of an agency that has left, cached with the count of ``accepted``
-    entries."""
+    entries.
+    """
 
     accepted: int = 0
     ids: frozenset[bytes] = frozenset()
@@ -239,7 +242,8 @@ class Outbox:
 
     def confirmed(self) -> ConfirmedEntries:
         """Return the entries that the node was last seen to have in its log, as stored by
-        `note_confirmed`."""
+        `note_confirmed`.
+        """
         return _CONFIRMED.read(self._sealed)
 
     def note_confirmed(self, confirmed: ConfirmedEntries) -> None:
@@ -363,8 +367,9 @@ class Outbox:
         return entries if with_hidden else without_hidden(self._sealed, entries)
 
     def about(self, names: Iterable[str], *, with_hidden: bool = False) -> list[OutboxEntry]:
-        """Return the entries that contain or replace some records, the oldest first. Unrelated entries may be
-        included.
+        """Return the entries that contain or replace some records, the oldest first.
+
+        Unrelated entries may be included.
 
         ``names`` are hex prefixes of record hashes or entry ids.
         """
@@ -470,7 +475,8 @@ class Outbox:
 
     def _read(self, name: str, stage: str, sealed: object) -> OutboxEntry:
         """Return the entry in a row; raise `DamagedWorkspace` if the row is damaged or belongs to another
-        entry."""
+        entry.
+        """
         if not isinstance(sealed, bytes):  # SQLite stores the type with each value
             raise self._sealed.damage_error(name)
         digest = hashlib.sha256(sealed).digest()
@@ -498,8 +504,10 @@ class Outbox:
 
 
 def without_hidden(store: SealedStore, entries: Iterable[OutboxEntry]) -> list[OutboxEntry]:
-    """Return copies of entries without their hidden records. Never store the copies: that would destroy the
-    records."""
+    """Return copies of entries without their hidden records.
+
+    Never store the copies: that would destroy the records.
+    """
     hidden = HIDDEN.read(store).hashes()
     return [
         stored.without(hidden)
@@ -535,8 +543,10 @@ def newest_accepted(path: Path) -> bytes | None:
 
 
 def count_unsent(path: Path) -> int | None:
-    """Return how many entries in a database the node has not accepted; None if it is damaged. Needs no
-    key."""
+    """Return how many entries in a database the node has not accepted; None if it is damaged.
+
+    Needs no key.
+    """
     with suppress(DamagedWorkspace), reading(path) as database:
         return len(_ids_where(database, path, _UNACCEPTED))
     return None
@@ -597,7 +607,8 @@ def accepted(
 
 def is_same_place(one: bytes, other: bytes) -> bool:
     """Return whether two receipts have the same leaf at the same index, and therefore the same history before
-    it."""
+    it.
+    """
     first, second = parse_proof(one), parse_proof(other)
     return (first.index, first.extra) == (second.index, second.extra)
 

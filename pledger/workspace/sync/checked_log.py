@@ -49,7 +49,8 @@ Warn = Callable[[str], None]
 
 def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
     """Check the agency's log on its node with `checked_state`, keeping the bookmark in ``folder``; return the
-    state."""
+    state.
+    """
     with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
@@ -108,7 +109,8 @@ def _check_new_leaves(
     source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
 ) -> ChainState | None:
     """Check only the leaves after ``state``, and return the new state; None if the whole log must
-    be checked."""
+    be checked.
+    """
     origin, card = state.origin, state.authority.card
     with suppress(Malformed, VerificationError, ProblemAnswer):  # the whole check says what is wrong
         branch = read_branch(source, origin)

@@ -53,8 +53,10 @@ CASE_DIGITS = 12
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trust:
-    """The keys and record schemas with which proofs of erasure are checked. All are verified from the ledger
-    id."""
+    """The keys and record schemas with which proofs of erasure are checked.
+
+    All are verified from the ledger id.
+    """
 
     ledger_id: bytes
     agency: str
@@ -67,7 +69,8 @@ class Trust:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
     """One pupil's records that the node reports as destroyed without proof, so that a person has
-    to decide."""
+    to decide.
+    """
 
     name: str
     """A hash of the case's records, in hex. So a decision never covers records that were added later."""
@@ -127,7 +130,8 @@ def cases_in(hidden: HiddenRecords) -> list[Case]:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Erasures:
     """Applies the erasures that the node reports to this key's entries and to the copies of colleagues'
-    entries."""
+    entries.
+    """
 
     store: SealedStore
     outboxes: tuple[Outbox, ...]
@@ -294,8 +298,10 @@ class Erasures:
         )
 
     def _is_expired(self, held: _Held, trust: Trust) -> bool:
-        """Return whether a record's retention period has ended. It counts from the signature at
-        the earliest."""
+        """Return whether a record's retention period has ended.
+
+        It counts from the signature at the earliest.
+        """
         signed_day = held.stored.submission.entry.header.created_day
         logged_day = parse_leaf(parse_proof(held.stored.receipt or b"").extra or b"").day
         day = last_day(trust.schemas, held.record, max(signed_day, logged_day))
@@ -307,8 +313,10 @@ class Erasures:
         trust: Trust,
         fetch_proofs: Callable[[Sequence[bytes]], list[ErasureProof]],
     ) -> set[bytes]:
-        """Return the reported records that a proof covers. Fetch and store the proofs of unchecked
-        records."""
+        """Return the reported records that a proof covers.
+
+        Fetch and store the proofs of unchecked records.
+        """
         new = sorted({report.pseudonym for report in reports.values() if report.verdict == "unchecked"})
         fetched = dict[bytes, list[ErasureProof]]()
         for start in range(0, len(new), PROOFS_ASKED_MAX):

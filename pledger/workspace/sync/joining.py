@@ -62,7 +62,8 @@ KeyStatus = Literal["unknown", "granted", "revoked"]
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
     """A node's rosters and cards, verified against an invitation: all that a workspace needs to connect to
-    it."""
+    it.
+    """
 
     source: Source
     """The files of the rosters."""
@@ -91,8 +92,10 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
 def fetch_key_status(
     workspace: WorkspaceFolder, node: CheckedNode, progress: Progress, warn: Warn
 ) -> KeyStatus:
-    """Return whether the workspace's key is granted, revoked or unknown. Reads the log only if no receipt
-    proves it."""
+    """Return whether the workspace's key is granted, revoked or unknown.
+
+    Reads the log only if no receipt proves it.
+    """
     key = workspace.public_key()
     with HttpClient(node.target.url, node=node.target.node) as client:
         if standing := client.run(_proven_status(key, node)):

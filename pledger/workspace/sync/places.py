@@ -79,7 +79,8 @@ class Cards:
 
     def log(self, origin: Origin) -> NoteVerifier:
         """Return the key that verifies checkpoints of the log ``origin``; raise `VerificationError` if
-        unknown."""
+        unknown.
+        """
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
             raise VerificationError(

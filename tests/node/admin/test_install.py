@@ -1,5 +1,6 @@
 """``pledger node install`` below another root folder: systemd reads the units, and their commands are
-ours."""
+ours.
+"""
 
 from __future__ import annotations
 

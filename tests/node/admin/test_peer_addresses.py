@@ -1,5 +1,7 @@
-"""Other agencies choose the addresses in rosters and cards. No command follows them into a private
-network."""
+"""Other agencies choose the addresses in rosters and cards.
+
+No command follows them into a private network.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
 """A node judges a roster in the same way, whether it arrives while the node runs or lies there at the
-start."""
+start.
+"""
 
 from __future__ import annotations
 

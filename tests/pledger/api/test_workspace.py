@@ -1,5 +1,7 @@
-"""A program enrols, records, corrects and reads at a real node. It is refused where a person would be
-asked."""
+"""A program enrols, records, corrects and reads at a real node.
+
+It is refused where a person would be asked.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
 """`pledger.sheets.csv_text` recognises the usual Russian encoding, and refuses to guess the rare
-encodings."""
+encodings.
+"""
 
 from __future__ import annotations
 

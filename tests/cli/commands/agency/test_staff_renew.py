@@ -101,8 +101,10 @@ def test_a_grant_that_begins_when_the_last_one_ends_silences_the_office(
 
 
 def test_all_grants_from_another_computer_are_renewed(registrar: Registrar, agency: Agency) -> None:
-    """They are in no outbox here, and more than one entry can hold. Without the node's keys they are
-    named."""
+    """They are in no outbox here, and more than one entry can hold.
+
+    Without the node's keys they are named.
+    """
     grant(agency, *(f"teacher {n}" for n in range(17)), until=day_number(in_days(5)), role="class_teacher")
     keys, renew = agency.directory / NODE_KEY_FILE, ("renew", "--until", in_days(365), "--yes")
     aside = keys.rename(keys.with_suffix(".aside"))

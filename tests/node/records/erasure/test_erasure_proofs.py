@@ -88,8 +88,10 @@ def erase(office: OfficeStaff, *parents: Parent, days: int = 7) -> Erased:
 
 @pytest.fixture
 def erased(school: School, office: OfficeStaff) -> Erased:
-    """Both parents have had the marks erased. The clerk knows of the father's slip, which two of the staff
-    made."""
+    """Both parents have had the marks erased.
+
+    The clerk knows of the father's slip, which two of the staff made.
+    """
     made = erase(office, *two_parents(school))
     requests = [envelope_of(record) for record in made.records() if record.request]
     events = [slip_event(request.name, request.arguments, request.created_ms) for request in requests]

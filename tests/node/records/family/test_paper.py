@@ -789,7 +789,8 @@ def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Staff without the right to marks learn nothing, a subject teacher learns only that there is a mark,
-    and the family sees the guesses of both teachers."""
+    and the family sees the guesses of both teachers.
+    """
     coach = {"role": "coach", "kinds": ("sport_award",)}
     others = {role: {"role": role} for role in ("guardian", "subject_teacher", "class_teacher")}
     found, looks = {}, []

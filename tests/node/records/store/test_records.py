@@ -1,5 +1,6 @@
 """`node.records.store.records`: bodies are found by tag and hash, sealed on disk, and destroyed without
-trace."""
+trace.
+"""
 
 from __future__ import annotations
 

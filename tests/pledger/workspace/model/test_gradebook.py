@@ -1,5 +1,6 @@
 """pledger.workspace.model.gradebook and no_marks: which marks are missing, and which nobody has to look
-for."""
+for.
+"""
 
 from __future__ import annotations
 

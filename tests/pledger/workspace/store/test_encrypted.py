@@ -1,5 +1,6 @@
 """`pledger.workspace.store.encrypted`: rows show nothing, cannot be moved, and are stored together or not at
-all."""
+all.
+"""
 
 from __future__ import annotations
 

@@ -216,8 +216,10 @@ def test_the_newest_accepted_entry_is_found_after_entries_were_sent_one_by_one(s
 
 
 def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None:
-    """With the staff key, any piece of an old row could be decrypted. Rows of many sizes move between
-    pages."""
+    """With the staff key, any piece of an old row could be decrypted.
+
+    Rows of many sizes move between pages.
+    """
     entries = [sender.sign(1 + number % 5, number=10 * number)[0] for number in range(35)]
 
     def pieces() -> set[bytes]:

@@ -1,5 +1,6 @@
 """`pledger.workspace.sync.receipts` fetches certified receipts, sends lost entries again, and reports
-forks."""
+forks.
+"""
 
 from __future__ import annotations
 
