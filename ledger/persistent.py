@@ -32,7 +32,8 @@ class LayeredMap(Mapping[Key, Item]):
 
     def __init__(self, *layers: Mapping[Key, Item], has_gone: bool = False) -> None:
         """Take ``layers``, the newest first. An item, also `_GONE`, hides older items with the same key."""
-        self._layers, self._has_gone = layers, has_gone
+        self._layers = layers
+        self._has_gone = has_gone
 
     def with_item(self, key: Key, item: Item) -> LayeredMap[Key, Item]:
         """Return a copy in which ``key`` has the value ``item``."""
@@ -42,11 +43,15 @@ class LayeredMap(Mapping[Key, Item]):
         """Return a copy that also has all ``items``; they replace older items with the same keys."""
         if not items:
             return self
-        top, rest, has_gone = items, self._layers, self._has_gone
+        top = items
+        rest = self._layers
+        has_gone = self._has_gone
         while rest and len(rest[0]) <= STEP * len(top):
-            top, rest = {**rest[0], **top}, rest[1:]
+            top = {**rest[0], **top}
+            rest = rest[1:]
         if has_gone and not rest:
-            top, has_gone = {key: item for key, item in top.items() if item is not _GONE}, False
+            top = {key: item for key, item in top.items() if item is not _GONE}
+            has_gone = False
         return LayeredMap(top, *rest, has_gone=has_gone)
 
     def without(self, key: Key) -> LayeredMap[Key, Item]:

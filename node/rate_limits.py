@@ -70,7 +70,8 @@ class TokenBuckets:
         A cost above the size of the bucket counts as a full bucket. Otherwise such a request would be refused
         for ever.
         """
-        left, cost = self._tokens(key, now), min(cost, self._rate.burst)
+        left = self._tokens(key, now)
+        cost = min(cost, self._rate.burst)
         is_enough = left >= cost
         self.charge(key, cost if is_enough else 0.0, now)
         return 0.0 if is_enough else (cost - left) / self._rate.per_second

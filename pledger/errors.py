@@ -160,7 +160,8 @@ class ListRefused(LedgerError):
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
         """Create the error from the ``problems`` of a file's rows, which must not be empty."""
-        file, count = problems[0].file, len(problems)
+        file = problems[0].file
+        count = len(problems)
         if count == 1:
             super().__init__("a problem in {file}; nothing from it was recorded", file)
         else:

@@ -74,7 +74,8 @@ class Relay:
     def __init__(self, port: int, target: int) -> None:
         """Listen at ``port`` and forward to ``target``, both on the loopback interface."""
         self.is_cancelled = False
-        self._target, self._open = target, set[socket.socket]()
+        self._target = target
+        self._open = set[socket.socket]()
         self._server = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -207,7 +208,8 @@ def mend_a_record(world: SoakRun, name: str) -> None:
 
 def append_award(world: SoakRun, name: str) -> None:
     """Append a single record by hand."""
-    pupil, event = f"{name}-{world.random.randrange(PUPILS):02}", f"olymp-{world.random.randrange(10**9)}"
+    pupil = f"{name}-{world.random.randrange(PUPILS):02}"
+    event = f"olymp-{world.random.randrange(10**9)}"
     fields = (f"title={event}", "level=school", "result=Gold", "date=2024-11-12")
     _typed(world.clerks[name], "append", "contest_award", *fields, "--pupil", pupil)
 
@@ -288,7 +290,8 @@ WORK: tuple[tuple[int, Callable[[SoakRun, str], None]], ...] = (
 
 def soak(world: SoakRun, minutes: float) -> None:
     """Do random acts until the time is over."""
-    end, sampled = time.monotonic() + 60 * minutes, 0.0
+    end = time.monotonic() + 60 * minutes
+    sampled = 0.0
     while time.monotonic() < end:
         act = world.random.choices([action for _, action in WORK], [count for count, _ in WORK])[0]
         name = world.pick()
@@ -340,7 +343,8 @@ def judge_growth(world: SoakRun) -> str:
     third = len(world.samples) // 3
     if third < 5:
         return "too short to say whether memory grows"
-    before, after = world.samples[third : 2 * third], world.samples[-third:]
+    before = world.samples[third : 2 * third]
+    after = world.samples[-third:]
     kb = [statistics.median(memory for memory, _ in part) for part in (before, after)]
     files = [statistics.median(count for _, count in part) for part in (before, after)]
     assert kb[1] <= kb[0] * GROWTH_MAX, f"memory grew from {kb[0]} to {kb[1]} kB"
@@ -355,7 +359,8 @@ def main() -> None:
     parser.add_argument("--minutes", type=float, default=20)
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10**6))
     asked = parser.parse_args()
-    programs, nodes = find_programs(), Nodes()
+    programs = find_programs()
+    nodes = Nodes()
     server = PostgresServer(programs) if programs else None
     with tempfile.TemporaryDirectory(prefix="pledger-soak-") as folder:
         try:

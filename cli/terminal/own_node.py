@@ -30,7 +30,9 @@ def await_own_node(workspace: WorkspaceFolder) -> None:
     """
     if not workspace.settings.has_own_node:
         return
-    url, start_s, is_told = workspace.settings.url, time.monotonic(), False
+    url = workspace.settings.url
+    start_s = time.monotonic()
+    is_told = False
     ledger_id = workspace.settings.ledger_id
     while _is_starting(url, ledger_id) and (waited_s := time.monotonic() - start_s) < START_MAX_S:
         if waited_s > QUIET_S and not is_told:

@@ -375,9 +375,12 @@ def destroy_reminder(asked: AnsweredQuery) -> str:
 
 def problem_text(problem: CellProblem) -> str:
     """Return a problem in the current language: the reason, the existing record, and advice."""
-    text, existing = reason_text(problem), problem.existing
+    text = reason_text(problem)
+    existing = problem.existing
     if existing is not None and existing.signer is not None:
-        record, signer, since = existing.hash.hex()[:16], signer_text(existing), hour_text(existing.hour)
+        record = existing.hash.hex()[:16]
+        signer = signer_text(existing)
+        since = hour_text(existing.hour)
         text = say(
             "{text} (recorded as {record}, by {signer}, at {since} UTC)",
             text=text,

@@ -71,7 +71,8 @@ def titles_of(layout: Layout) -> list[str]:
 
 def rows_text(layout: Layout) -> str:
     """Return a line that gives the row numbers of a table's header and of its pupils."""
-    grid, lines = layout.grid, layout.lines
+    grid = layout.grid
+    lines = layout.lines
     ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
     header = ", ".join(map(grid.row_name, layout.header))
     return say(

@@ -108,7 +108,8 @@ def _result_lines(recording: SubmitResult) -> Iterator[Part]:
 
 
 def _accepted_line(stored: OutboxEntry, index: int | None) -> str:
-    count, entry = len(stored.records), stored.entry_id.hex()[:16]
+    count = len(stored.records)
+    entry = stored.entry_id.hex()[:16]
     if count == 1:
         record = stored.records[0].hash.hex()[:16]
         return say(

@@ -121,7 +121,8 @@ class Branches:
 
     def contradict(self, one: Head, two: Head) -> bool:
         """Return whether two log states are on different sides of a fork: neither continues the other."""
-        first, second = self.history(one), self.history(two)
+        first = self.history(one)
+        second = self.history(two)
         return not self.contains(first, two) and not self.contains(second, one)
 
     def fork_point(self, one: History, two: History) -> Position | None:

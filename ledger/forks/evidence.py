@@ -108,7 +108,8 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     sides = [(_without_cosignatures(history.note, log_key), history) for history in (ours, theirs)]
     first, second = sorted(sides, key=lambda side: side[0])
     (small_note, left), (large_note, right) = _sorted_by_size(first, second)
-    small, large = _checkpoint(small_note), _checkpoint(large_note)
+    small = _checkpoint(small_note)
+    large = _checkpoint(large_note)
     if small.origin != large.origin:
         raise Malformed(
             "the checkpoints cannot prove a fork: they belong to different logs, {origin} and {other_origin}",
@@ -134,7 +135,8 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
 def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
     """Build fork evidence from two signed checkpoints of equal size; None if their roots are equal."""
     first, second = sorted(_without_cosignatures(note, log_key) for note in (one, two))
-    left, right = _checkpoint(first), _checkpoint(second)
+    left = _checkpoint(first)
+    right = _checkpoint(second)
     if (left.origin, left.size) != (right.origin, right.size):
         raise Malformed("two checkpoints alone can prove a fork only if they have the same origin and size")
     return None if left.root == right.root else _encode_evidence([VERSION, "size", first, second])
@@ -266,7 +268,8 @@ def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> 
     """Return the fork that two signed checkpoints claim; raise `Malformed` if they do not fit together."""
     if any(len(parse_note(note).lines) != 1 for note in (one, two)):
         raise Malformed("invalid fork evidence: a checkpoint must have only the log's own signature")
-    left, right = _checkpoint(one), _checkpoint(two)
+    left = _checkpoint(one)
+    right = _checkpoint(two)
     if left.origin != right.origin or not (left.size, one) < (right.size, two):
         raise Malformed(
             "invalid fork evidence: the checkpoints must have the same origin and be in ascending order of "
@@ -325,13 +328,17 @@ def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
 
     They are the roots of complete subtrees, which contain all leaves before ``index``.
     """
-    left, node, last = [], index, size - 1
+    left = []
+    node = index
+    last = size - 1
     for sibling in path:
         if node & 1 or node == last:
             left.append(sibling)
             while node and not node & 1:
-                node, last = node >> 1, last >> 1
-        node, last = node >> 1, last >> 1
+                node = node >> 1
+                last = last >> 1
+        node = node >> 1
+        last = last >> 1
     return left
 
 

@@ -92,7 +92,8 @@ def check_version(raw: bytes) -> None:
 def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
     if len(prev) != 32 or hour > HOUR_MAX:
         raise Malformed("invalid log leaf: prev does not have 32 bytes, or received_hour is out of range")
-    header, bodies = entry.header, entry.bodies
+    header = entry.header
+    bodies = entry.bodies
     if len(bodies) != (header.records_count if header.is_public else 0):
         raise Malformed(
             "invalid log leaf: a public entry must contain all its records, and a private entry none"

@@ -37,7 +37,8 @@ def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequ
     stays valid after the agency's title or the kind's explanation has changed.
     """
     found = parse_record_proof(signed.award.record_proof)
-    agency, name = found.leaf.header.agency, found.shown.kind
+    agency = found.leaf.header.agency
+    name = found.shown.kind
     if not any(map(signed.is_signed_by, system_keys)):
         raise VerificationError(
             "{agency} did not sign this award as it is, or signed it with a key that is newer than your copy "

@@ -247,7 +247,9 @@ def parse_award(data: bytes) -> tuple[bytes, SignedAward | None]:
 
 def _signed_award_in(document: Document, record_proof: bytes) -> SignedAward:
     """Pick the values of an award from its JSON; raise a built-in error if a value is absent or unfit."""
-    subject, status, [proof] = document["credentialSubject"], document["credentialStatus"], document["proof"]
+    subject = document["credentialSubject"]
+    status = document["credentialStatus"]
+    [proof] = document["proof"]
     achievement = subject["achievement"]
     award = Award(
         ids=(_plain(document["id"]), _plain(subject["id"]), _plain(achievement["id"])),
@@ -332,7 +334,8 @@ def _as_list(value: Any) -> Sequence[Any]:
 
 def _base58(data: bytes) -> str:
     """Return bytes in base58 after the letter ``z``, which names the encoding (multibase)."""
-    number, text = int.from_bytes(data), ""
+    number = int.from_bytes(data)
+    text = ""
     while number:
         number, digit = divmod(number, 58)
         text = _DIGITS[digit] + text

@@ -166,7 +166,8 @@ def _proven_misfiled(confirmation: Envelope, copies: Mapping[bytes, Copy]) -> se
         return set()
     if withdrawal.author == confirmation.key:
         return set()
-    proven, wrong = set[bytes](), withdrawal
+    proven = set[bytes]()
+    wrong = withdrawal
     while (earlier := copies.get(wrong.record.supersedes or b"")) is not None:
         proven.add(earlier.record.hash)
         wrong = earlier

@@ -160,7 +160,8 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
             record = held.known.get(target)
         case _:
             return None
-    right, wrong_field = usual_mark(rest.get("right", "")), rest.get("wrong_field", "")
+    right = usual_mark(rest.get("right", ""))
+    wrong_field = rest.get("wrong_field", "")
     if record and right and not is_valid_mark(held.record_schema, record, right):
         return None
     if record and wrong_field and not is_achievement(record.fields):
@@ -184,7 +185,8 @@ def _restrict(asked: Envelope, _: PortfolioRecords, __: Record | None) -> Reques
 def _allow(asked: Envelope, _: PortfolioRecords, __: Record | None) -> RequestedRecord | None:
     """Build a family's consent to show records to another agency, for at most `DAYS_TO_SHARE_MAX` days."""
     names = {"kinds", "purpose", "recipient", "text", "lang", "until", "share"}
-    until, last = asked.arguments.get("until"), asked.day + datetime.timedelta(days=DAYS_TO_SHARE_MAX)
+    until = asked.arguments.get("until")
+    last = asked.day + datetime.timedelta(days=DAYS_TO_SHARE_MAX)
     if set(asked.arguments) != names or type(until) is not str or until > last.isoformat():
         return None
     given = {name: value for name, value in asked.arguments.items() if name not in ("text", "until")}

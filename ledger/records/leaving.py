@@ -73,7 +73,8 @@ def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged
             return any(leaving.covers_day(day) for leaving in leavings)
         if record.issuer is None:
             return False
-        own, first = logged(record), logged(_first_version(portfolio, record))
+        own = logged(record)
+        first = logged(_first_version(portfolio, record))
         return any(leaving.hides_result(record, own, first.place) for leaving in leavings)
 
     hidden = {name for name, record in portfolio_records(portfolio).known.items() if is_hidden(record)}

@@ -150,7 +150,8 @@ class PortfolioRecords:
         The result includes the earlier versions of these records. The family is not shown them, even before a
         colleague confirms that the records are destroyed.
         """
-        known, hidden = self.known, set[bytes]()
+        known = self.known
+        hidden = set[bytes]()
         for name, (_, after) in self.ended.items():
             wrong = known.get(name) if is_misfiled(after.fields) else None
             while wrong is not None:  # and its earlier versions
@@ -172,7 +173,8 @@ class PortfolioRecords:
 
     def groups_to_erase(self, act: Record) -> list[tuple[str, str]]:
         """Return the (kind, school year) pairs of `erasable` that a family's request to erase covers."""
-        kinds, asked = act.fields.get("kinds", ()), act.fields.get("period", "")
+        kinds = act.fields.get("kinds", ())
+        asked = act.fields.get("period", "")
         return [(kind, period) for kind, period in self.erasable if kind in kinds and asked in ("", period)]
 
     @cached_property

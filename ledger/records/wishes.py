@@ -67,7 +67,8 @@ def erased_on(
     requests with the hashes in ``suspended`` hide their records, but count for no parent: the node may have
     forgotten that they were taken back.
     """
-    held, asked = portfolio_records(portfolio), dict[tuple[str, str], list[Record]]()
+    held = portfolio_records(portfolio)
+    asked = dict[tuple[str, str], list[Record]]()
     for act in held.live_of("request"):
         for group in held.groups_to_erase(act) if is_in_force(act, held) else ():
             asked.setdefault(group, []).append(act)

@@ -85,14 +85,16 @@ def parse_path(path: str) -> Tile:
 
 def tiles_of(size: int) -> Iterator[Tile]:
     """Yield all hash tiles of a tree of ``size`` leaves, including partial tiles, by level, then by index."""
-    level, nodes = 0, size
+    level = 0
+    nodes = size
     while nodes:
         full, partial = divmod(nodes, TILE_WIDTH)
         for index in range(full):
             yield Tile(level=level, index=index)
         if partial:
             yield Tile(level=level, index=full, width=partial)
-        level, nodes = level + 1, full
+        level = level + 1
+        nodes = full
 
 
 def bundles_of(start: int, end: int) -> Iterator[Tile]:
@@ -121,7 +123,8 @@ class TileBuilder:
         assert not self._open.get(0), "only the last bundle is partial"
         self._size += len(hashes)
         self._open[0] = list(hashes)
-        full, level = [], 0
+        full = []
+        level = 0
         while len(self._open[level]) == TILE_WIDTH:
             nodes = self._open.pop(level)
             index = (self._size >> LEVEL_BITS * (level + 1)) - 1

@@ -129,7 +129,8 @@ def _member_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
 def _schema_changes(before: Roster, after: Roster) -> Iterator[LedgerChange]:
     """Yield the new kinds of records, and the new readers of each kind."""
     try:
-        old, new = before.record_schema.kinds, after.record_schema.kinds
+        old = before.record_schema.kinds
+        new = after.record_schema.kinds
     except Malformed:  # the differences are listed all the same
         return
     for name, kind in new.items():

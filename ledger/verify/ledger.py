@@ -143,7 +143,8 @@ def _report(
     ledger_id: bytes, agencies: Sequence[AgencyVerifier], problems: list[LogProblem], warnings: list[str]
 ) -> Report:
     logs = [log for agency in agencies for log in agency.mains]
-    public, private = sum(log.records_public for log in logs), sum(log.records_private for log in logs)
+    public = sum(log.records_public for log in logs)
+    private = sum(log.records_private for log in logs)
     return Report(
         ledger_id=ledger_id,
         logs=tuple(line for agency in agencies for line in agency.reports()),

@@ -26,7 +26,8 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
     If the policy has ``log`` lines, the agencies of these logs need cosignatures, in their newest era, even
     if they have left. Otherwise all agencies of the newest roster do. A warning names each other log.
     """
-    report, ledger = audit.report, audit.rosters[0].ledger
+    report = audit.report
+    ledger = audit.rosters[0].ledger
     agencies = {f"{ledger}/{agency.agency}": agency for agency in audit.agencies}
     named = {origin.rpartition("/")[0] for origin in policy.logs if origin.startswith(f"{ledger}/")}
     if policy.logs and not named:
@@ -40,7 +41,8 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
             Sentence("the witness policy file names {agency}, which is in no version of the roster", name),
         )
     demanded = named or {name for name, agency in agencies.items() if not agency.limits.is_dropped}
-    problems, warnings = list(report.problems), list(report.warnings)
+    problems = list(report.problems)
+    warnings = list(report.warnings)
     witnesses = {}
     for name, agency in agencies.items():
         if (log := agency.log) is None:

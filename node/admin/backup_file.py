@@ -138,7 +138,9 @@ class _EncryptingWriter:
 
     def __init__(self, stream: BinaryIO, key: bytes) -> None:
         """Begin encrypting with ``key``, and write the header to ``stream``."""
-        self._stream, self._lock, self._piece = stream, crypto.StreamLock(key), b""
+        self._stream = stream
+        self._lock = crypto.StreamLock(key)
+        self._piece = b""
         stream.write(self._lock.header)
 
     def write(self, piece: bytes) -> int:
@@ -159,7 +161,8 @@ def _encrypting(stream: BinaryIO, wrapping: WrappingKeys) -> Iterator[BinaryIO]:
 
     The new key is written first, encrypted with the newest wrapping key.
     """
-    newest, own = wrapping.key(wrapping.newest), os.urandom(KEY_BYTES)
+    newest = wrapping.key(wrapping.newest)
+    own = os.urandom(KEY_BYTES)
     assert newest is not None, "the newest is never destroyed"
     stream.write(_MAGIC + wrapping.newest.to_bytes(_NUMBER_BYTES))
     stream.write(crypto.lock(newest, own, os.urandom(NONCE_BYTES)))
@@ -188,7 +191,8 @@ class _DecryptingReader:
                 name,
             )
         own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))
-        self._stream, self._is_over = stream, False
+        self._stream = stream
+        self._is_over = False
         self._unlock = crypto.StreamUnlock(own, stream.read(STREAM_HEADER_BYTES))
 
     def read(self, _: int) -> bytes:

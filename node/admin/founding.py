@@ -112,7 +112,8 @@ def open_first_workspace(
     workspace = connect_workspace(
         workspace, DirectorySource(config.directory), agency.target, len(agency.rosters)
     )
-    registrar, key = agency.unlock(node_passphrase), workspace.public_key()
+    registrar = agency.unlock(node_passphrase)
+    key = workspace.public_key()
     days = {"valid_from": now.date(), "valid_until": clerk.valid_until}
     with contextlib.ExitStack() as stack:
         url = config.url

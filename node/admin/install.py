@@ -390,7 +390,8 @@ def _folder_steps(server: ServerPlan) -> Iterator[InstallStep]:
 
 def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> Iterator[InstallStep]:
     """Yield the step that stores the passphrase. It has to open the node's keys, if there are any."""
-    path, key_file = server.passphrase_file, server.directory / NODE_KEY_FILE
+    path = server.passphrase_file
+    key_file = server.directory / NODE_KEY_FILE
     if is_present(path):
         return
     passphrase = ask_passphrase()

@@ -82,7 +82,8 @@ def refetch_ledger(first: Invitation, later: Invitation) -> InvitedLedger:
 
 def node_urls(ledger: InvitedLedger) -> list[str]:
     """Return the current address of each node of a ledger. The addresses in the roster may be out of date."""
-    newest, url = ledger.rosters[-1], ledger.invitation.url
+    newest = ledger.rosters[-1]
+    url = ledger.invitation.url
     if len(newest.agencies) == 1:
         return [url]
     with HttpClient(url) as client:

@@ -135,7 +135,8 @@ def make_new_keys(
     write_agency(plan, seeds[plan.root_key_file], node_passphrase, root_passphrase)
     printed = {} if chosen.root else {say("Root key, {path}", plan.root_key_file): root_passphrase}
     if recovery_key_file is not None:
-        passphrase, secrets = new_passphrase(), {RECOVERY: seeds[recovery_key_file]}
+        passphrase = new_passphrase()
+        secrets = {RECOVERY: seeds[recovery_key_file]}
         write_key_file(recovery_key_file, RECOVERY, secrets, passphrase, os.urandom, cost=keyfile.OFFLINE)
         printed[say("Recovery key, {path}", recovery_key_file)] = passphrase
     if not chosen.node:

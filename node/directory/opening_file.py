@@ -70,6 +70,7 @@ def save_era_opening(directory: Path, entry: Entry, *, ignores_copy: bool = Fals
 
 def is_copy_ignored(directory: Path, opening: Entry) -> bool:
     """Return whether the holder of the root key wants this era opened although another copy answers."""
-    path, wanted = directory / OVERRIDE_FILE, opening.header.entry_id.hex().encode()
+    path = directory / OVERRIDE_FILE
+    wanted = opening.header.entry_id.hex().encode()
     with disk_errors(path):
         return is_file(path) and read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX) == wanted

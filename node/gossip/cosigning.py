@@ -254,7 +254,8 @@ class CosignatureCollector:
         If the log is not certified under the current version yet, the agencies in earlier versions are
         included, back to a version under which the log is certified.
         """
-        missing, since = self._replicas.certification.missing_transitions(self._origin) or (), 1
+        missing = self._replicas.certification.missing_transitions(self._origin) or ()
+        since = 1
         for term in adopted.terms():
             since = term.roster.version
             if since not in missing:
@@ -309,7 +310,8 @@ class Cosigning:
         """End the pause of a witness that did not answer, because its node has just sent a request."""
         peer = self._peers.get(agency)
         if peer is not None and peer.is_silent:
-            peer.is_silent, peer.due = False, 0.0
+            peer.is_silent = False
+            peer.due = 0.0
             self.wake()
 
     async def run(self) -> None:

@@ -67,7 +67,8 @@ class FolderPulls:
                 await asyncio.sleep(self._config.pull_interval_s)
 
     async def _pull_folder_forever(self, folder: Path) -> None:
-        source, seen = DirectorySource(folder), ""
+        source = DirectorySource(folder)
+        seen = ""
         warn = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
         while True:
             alarm = asyncio.get_running_loop().call_later(SLOW_S, warn)
@@ -156,7 +157,8 @@ class FolderPulls:
 
         The eras are fetched in their order, because each era builds on the era before.
         """
-        new, pulls = 0, ForkPulls(self._replicas, self._env.run_in_db_thread)
+        new = 0
+        pulls = ForkPulls(self._replicas, self._env.run_in_db_thread)
         agencies = dict.fromkeys(name for roster in self._rosters for name in roster.agencies)
         ledger = self._replicas.own_origin.ledger
         eras = dict(await self._env.run_in_thread(_eras_in, source, ledger, agencies))

@@ -204,7 +204,8 @@ class ForkPulls:
 
         Return whether new leaves were stored.
         """
-        forks, copies = self._replicas.forks, self._replicas.index
+        forks = self._replicas.forks
+        copies = self._replicas.index
         if not fork_point.is_new_branch and fork_point.parent == MAIN:
             with suppress(Refused):  # an invalid leaf goes on a side branch, because a repair may close it
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
@@ -265,7 +266,8 @@ async def _try_all(steps: Iterable[Callable[[], Awaitable[bool]]]) -> int:
 
     A piece of evidence may be signed with the key of a branch that comes later, or that finds no room.
     """
-    count, refusals = 0, list[LedgerError]()
+    count = 0
+    refusals = list[LedgerError]()
     for step in steps:
         try:
             count += await step()
@@ -296,7 +298,8 @@ async def pull_to_end(
         replica = copy()
         return None if replica is None else (replica.state, replica.held_bytes())
 
-    new, size_before = 0, -1
+    new = 0
+    size_before = -1
     for _ in range(parts_max):
         point = await run_in_db_thread(resume_point)
         if point is None:

@@ -151,7 +151,8 @@ class Gossip:
         while (left := end - loop_time()) > 0 and agency in self._rosters.others and choose(agency) == agency:
             await asyncio.sleep(self._polls.spend(agency, 1, loop_time()))
             is_known = self._shown.list_of(agency) is not None
-            asked_at, wait_s = loop_time(), min(WAIT_MAX_S, int(left) + 1)
+            asked_at = loop_time()
+            wait_s = min(WAIT_MAX_S, int(left) + 1)
             try:
                 with contained("peer"):
                     is_news = await self._poll(agency, wait_s)

@@ -42,13 +42,12 @@ class Heads:
         )
 
     def _head_rows(self) -> Iterator[HeadRow]:
-        certified, cosigned, marks = (
-            self._stores.leaves.certified_sizes(),
-            self._cosigned(),
-            self._replicas.forks.marks(),
-        )
+        certified = self._stores.leaves.certified_sizes()
+        cosigned = self._cosigned()
+        marks = self._replicas.forks.marks()
         for origin in self._replicas.logs():
-            name, shown = str(origin), self._replicas.published.checkpoint(origin)
+            name = str(origin)
+            shown = self._replicas.published.checkpoint(origin)
             size, root = (0, b"") if shown is None else (shown[1].size, shown[1].root)
             yield HeadRow(
                 agency=origin.agency,
@@ -74,7 +73,8 @@ class Heads:
         Reads only the memory, because the function is called each time that pulls are scheduled.
         """
         origin = Origin(self._rosters[0].ledger, *row.log)
-        replica, own_row = self._replicas.replica_of(origin), self.head_list.row(row.log)
+        replica = self._replicas.replica_of(origin)
+        own_row = self.head_list.row(row.log)
         if replica is None:
             return self._replicas.is_missing(origin)
         if self._replicas.forks.is_head(origin, row.size, row.root):

@@ -129,7 +129,9 @@ class OutsideWitnesses:
             async with asyncio.timeout(ANSWER_S):
                 with contained("peer"):
                     witness.line = await self._fetch_cosignature(name, witness, note, checkpoint)
-            witness.cosigned, witness.old, witness.failure = checkpoint, checkpoint.size, None
+            witness.cosigned = checkpoint
+            witness.old = checkpoint.size
+            witness.failure = None
         except TimeoutError:
             witness.failure = MissingData("the request timed out")
         except LedgerError as error:

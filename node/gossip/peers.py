@@ -123,7 +123,8 @@ class Peers:
 
     def _cards(self, agency: str) -> list[Card]:
         """Return the card that an agency has offered, while that is newer, then the card in its log."""
-        replica, signed = self._replicas.newest_replica(agency), self._offered.get(agency)
+        replica = self._replicas.newest_replica(agency)
+        signed = self._offered.get(agency)
         offered = signed.card if signed and signed.author == self._rosters[-1].agencies.get(agency) else None
         placed = replica.state.authority.card if replica else None
         stored = [placed.card] if placed else []

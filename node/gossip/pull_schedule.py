@@ -188,7 +188,8 @@ class Pulls:
 
     def _start_due(self) -> float | None:
         """Start all pulls that may start now; return the seconds after which to look again, or None."""
-        now, later = loop_time(), list[float]()
+        now = loop_time()
+        later = list[float]()
         of_peer = Counter(agency for agency, _ in self._running)
         for pair in self._wanted() if len(self._running) < PULLS_MAX else ():
             if len(self._running) >= PULLS_MAX:

@@ -201,7 +201,8 @@ class Certification:
 
         ``state`` is the state of the checkpoint's branch, if that is not the main branch.
         """
-        checkpoint, cards = parse_checkpoint(text), self.cards()
+        checkpoint = parse_checkpoint(text)
+        cards = self.cards()
         state = state or self.states()[checkpoint.origin]
         authority = state.authority.adopted_at(checkpoint.size)
         basis = [placed.adopt for placed in authority.adopts[-1:]], len(authority.adopts), authority.card
@@ -228,7 +229,8 @@ class Certification:
 
         Return None if none is missing and the log's newest checkpoint is certified too.
         """
-        state, newest = self.states()[origin], self._store.newest_checkpoint(origin)
+        state = self.states()[origin]
+        newest = self._store.newest_checkpoint(origin)
         later = list(state.authority.adopted_at(state.size).terms())[:-1]
         kept = self._transitions(origin, MAIN) if later else {}
         missing = [term.roster.version for term in reversed(later) if term.roster.version not in kept]
@@ -293,8 +295,10 @@ class Certification:
 
     def _certify(self, checkpoint: Checkpoint, note: Note, branch: str) -> None:
         """Store a checkpoint as certified if a quorum has cosigned it."""
-        origin, state = checkpoint.origin, self._state(checkpoint.origin, branch)
-        key, lines = log_key(state), self._store.cosignatures(origin, checkpoint.size, branch)
+        origin = checkpoint.origin
+        state = self._state(checkpoint.origin, branch)
+        key = log_key(state)
+        lines = self._store.cosignatures(origin, checkpoint.size, branch)
         if key is None or len(lines) < _lines_needed(state, checkpoint):
             return
         if checkpoint.size < self._store.certified_size(origin, branch):

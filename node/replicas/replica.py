@@ -74,7 +74,8 @@ def pull(
     As soon as the log's key is known, the checkpoint's signature is checked, before the large files are read.
     `Replica.append_leaves` checks everything else.
     """
-    origin, stored_size = state.origin, max(state.size, start)
+    origin = state.origin
+    stored_size = max(state.size, start)
     fetched = yield from fetch_checkpoint(origin, branch)
     if fetched is None:
         return None
@@ -235,7 +236,8 @@ class Replica:
 
         A bundle that the fast path has accepted as a whole is not judged again leaf by leaf.
         """
-        state, leaves = self.state, list[StoredLeaf]()
+        state = self.state
+        leaves = list[StoredLeaf]()
         new: set[bytes] = set()
         for part, judge in zip_longest(_split_by_bundle(state.size, pulled.leaves), pulled.judges):
             plain_leaves = judge() if judge else None
@@ -304,7 +306,8 @@ class Replica:
 
     def _check_root(self, state: ChainState, checkpoint: Checkpoint, consistency: tuple[bytes, ...]) -> None:
         """Raise `VerificationError` unless the checkpoint is consistent with the leaves up to ``state``."""
-        size, root = state.size, state.tree.root()
+        size = state.size
+        root = state.tree.root()
         if checkpoint.size > size:
             check_consistency(size, checkpoint.size, consistency, root, checkpoint.root)
             return
@@ -334,7 +337,8 @@ def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[byt
     end = TILE_WIDTH - start % TILE_WIDTH
     while raws:
         yield raws[:end]
-        raws, end = raws[end:], TILE_WIDTH
+        raws = raws[end:]
+        end = TILE_WIDTH
 
 
 def _plain_leaves(

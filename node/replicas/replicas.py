@@ -36,7 +36,9 @@ class Replicas:
         self._rosters = rosters
         self._stores = stores
         self._own = own
-        database, store, stored = stores.database, stores.leaves, stores.histories
+        database = stores.database
+        store = stores.leaves
+        stored = stores.histories
         self.pull_errors: dict[str, str] = {}
         self.later_format: frozenset[str] = frozenset()
         """The agencies whose logs go on in a format that this version cannot read."""
@@ -277,7 +279,8 @@ class Replicas:
 
         Only published leaves count, so that nobody learns when the registrar works.
         """
-        origin, authority = self._own.origin, self._own.sequencer.state.authority
+        origin = self._own.origin
+        authority = self._own.sequencer.state.authority
         published = self.published.checkpoint(origin)
         end = Place(origin.era, published[1].size if published else 0)
         places = [*(placed.place for placed in authority.grants.get(key, ())), authority.revoked.get(key)]

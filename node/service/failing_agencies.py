@@ -45,7 +45,8 @@ def quorum_state(node: Node, hour: int) -> QuorumState:
     """
     forked = {origin.agency for origin in node.replicas.forks.unrepaired()}
     found = (_failure_of(node, agency, hour, is_forked=agency in forked) for agency in node.rosters.others)
-    failing, roster = tuple(filter(None, found)), node.rosters[-1]
+    failing = tuple(filter(None, found))
+    roster = node.rosters[-1]
     down = len(failing) + (node.config.agency in roster.agencies and node.own.gate.stopped is not None)
     return QuorumState(failing, len(roster.agencies) - roster.quorum - down)
 

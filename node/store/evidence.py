@@ -66,7 +66,8 @@ class EvidenceStore:
 
         Return whether the new piece was added.
         """
-        origin, stored = str(fork.origin), self.pieces(str(fork.origin))
+        origin = str(fork.origin)
+        stored = self.pieces(str(fork.origin))
         if fork.evidence in stored:
             return False
         kept = {piece.evidence for piece in kept_evidence([*map(_parsed, stored), fork])}

@@ -35,7 +35,8 @@ def draft_moves(
     confirmed: Collection[str],
 ) -> Drafted:
     """Draft each pupil's enrolment in a class from ``day`` (ISO) on; raise as `draft_move`."""
-    drafted, writer = Drafted([], []), session.writer()
+    drafted = Drafted([], [])
+    writer = session.writer()
     for row, pupil in _known_pupils(session, local_ids, drafted.problems):
         since = pupil.enrolment.day if pupil.enrolment else ""
         if (pupil.class_name, pupil.level, since) == (class_name, level, day):
@@ -61,7 +62,8 @@ def draft_moves(
 
 def draft_leavings(session: Session, local_ids: Sequence[str], exit_type: str, day: str) -> Drafted:
     """Draft each pupil's leaving on ``day`` (ISO). Raises `ListRefused` for an invalid value."""
-    drafted, writer = Drafted([], []), session.writer()
+    drafted = Drafted([], [])
+    writer = session.writer()
     for row, pupil in _known_pupils(session, local_ids, drafted.problems):
         if not pupil.left:
             draft = draft_leaving(writer, pupil, {"exit_type": exit_type, "date": day})
@@ -77,7 +79,8 @@ def _known_pupils(
     """Yield each pupil once, and add a problem to ``problems`` for each unknown local id."""
     seen = set[str]()
     for number, local_id in enumerate(local_ids, start=1):
-        row, pupil = Row(number, {LOCAL_ID: local_id}, file=SOURCE), session.register.pupils.get(local_id)
+        row = Row(number, {LOCAL_ID: local_id}, file=SOURCE)
+        pupil = session.register.pupils.get(local_id)
         if pupil is None:
             problems.append(row.problem(LOCAL_ID, session.writer().why_unknown(local_id), "pupil.unknown"))
         elif local_id not in seen:

@@ -66,7 +66,8 @@ def contained(work: Work) -> Iterator[None]:
 
 def note(work: Work, error: BaseException) -> Unforeseen:
     """Count an unexpected exception, log it unless it was logged recently, and return it as `Unforeseen`."""
-    unforeseen, now = Unforeseen(error), time.monotonic()
+    unforeseen = Unforeseen(error)
+    now = time.monotonic()
     with _lock:
         _counts[work] += 1
         if now - _logged_at.get((work, str(unforeseen)), -math.inf) >= REPEAT_S:

@@ -180,7 +180,8 @@ def staged(folder: Path, name: str, *, last: str = "") -> Iterator[Path]:
     this ``name`` are deleted first, so only one process at a time may use a name. The file ``last``
     appears only when all others are safe on disk.
     """
-    stage, is_new = folder / f".{name}.new", not is_present(folder)
+    stage = folder / f".{name}.new"
+    is_new = not is_present(folder)
     make_folder(folder, mode=0o700)
     with disk_errors(stage), contextlib.suppress(FileNotFoundError):
         shutil.rmtree(stage)

@@ -294,7 +294,8 @@ def _as_user(user: int, group: int) -> Iterator[None]:
     Without HOME, libraries look for files such as ``~/.pgpass`` in that user's own home folder.
     """
     if sys.platform == "linux":
-        before, home = (os.geteuid(), os.getegid(), os.getgroups()), os.environ.pop("HOME", None)
+        before = (os.geteuid(), os.getegid(), os.getgroups())
+        home = os.environ.pop("HOME", None)
         try:
             _become(user, group, _groups_of(user, group))
             yield

@@ -67,7 +67,8 @@ class _OverallProgress:
                 for origin in eras_of(source, Origin(rosters[0].ledger, agency), rosters):
                     if (branch := read_branch(source, origin)) is not None:
                         self._sizes[str(origin)] = branch.checkpoint.size
-        self._total, self._all_done = sum(self._sizes.values()), 0
+        self._total = sum(self._sizes.values())
+        self._all_done = 0
 
     def __call__(self, origin: str, done: int, size: int) -> None:
         """Report that ``done`` entries of a log are verified. A second branch of an era adds nothing."""

@@ -107,7 +107,8 @@ class PublishedBranch:
 
     def leaf_hash_at(self, index: int) -> bytes:
         """Return the hash of a leaf."""
-        [hash_], end = self.reader.hashes(0, index, 1), self.checkpoint
+        [hash_] = self.reader.hashes(0, index, 1)
+        end = self.checkpoint
         check_inclusion(hash_, index, end.size, prove_inclusion(self.reader, index, end.size), end.root)
         return hash_
 

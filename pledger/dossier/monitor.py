@@ -224,7 +224,8 @@ class Monitor:
     def _download(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
         found.asked.add(url)
         with self._connect(url) as source:
-            ledger_id, branches = self._invitation.ledger_id, partial(branches_in, source)
+            ledger_id = self._invitation.ledger_id
+            branches = partial(branches_in, source)
             name = source.client.run(fetch_name()) if isinstance(source, HttpSource) else None
             if url != self._invitation.url:
                 source = LimitedSource(source, bytes_max=NODE_BYTES_MAX, seconds_max=NODE_SECONDS_MAX)

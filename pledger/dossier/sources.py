@@ -95,7 +95,8 @@ class ZipSource:
         except Malformed as error:
             raise Malformed("{path}: {problem}", path=path.name, problem=error) from None
         names = [member.name.decode(errors="surrogateescape") for member in members]
-        self._names, self._members = sorted(names), dict(zip(names, members, strict=True))
+        self._names = sorted(names)
+        self._members = dict(zip(names, members, strict=True))
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return a file's bytes as `ledger.log.layout.Source` specifies."""

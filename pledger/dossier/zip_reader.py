@@ -31,7 +31,8 @@ _LOCATOR_BYTES = 20
 _ENTRY = struct.Struct("<4x4xHH8xLLHHH8xL")
 _HEADER = struct.Struct("<4x22xHH")
 _FIELD = struct.Struct("<HH")
-_U16_MAX, _U32_MAX = 0xFFFF, 0xFFFFFFFF
+_U16_MAX = 0xFFFF
+_U32_MAX = 0xFFFFFFFF
 _SHORT_MAX = (_U16_MAX, _U32_MAX, _U32_MAX)
 """Values in the end record which say that the real number stands in the end record of ZIP64."""
 _ZIP64, _SECOND_NAME = 1, 0x7075
@@ -90,7 +91,8 @@ def read_member(stream: BinaryIO, member: Member) -> bytes:
     name, extra = _read_record(stream, member.offset, b"PK\3\4", _HEADER)
     is_named = stream.read(name) == member.name
     stream.seek(extra, os.SEEK_CUR)
-    data, is_complete = stream.read(member.packed), True
+    data = stream.read(member.packed)
+    is_complete = True
     if member.method == _DEFLATED:
         unpacker = zlib.decompressobj(-zlib.MAX_WBITS)
         with suppress(zlib.error):
@@ -107,7 +109,8 @@ def _find_directory(stream: BinaryIO) -> tuple[int, int, int]:
     first = stream.seek(max(length - _END.size - _U16_MAX, 0))
     end = first + stream.read().rfind(b"PK\5\6")
     *short, comment = _read_record(stream, end, b"PK\5\6", _END)
-    is_last, numbers = stream.tell() + comment == length, short
+    is_last = stream.tell() + comment == length
+    numbers = short
     stream.seek(max(end - _LOCATOR_BYTES, 0))
     if stream.read(4) == b"PK\6\7":
         end -= _ZIP64_END.size
@@ -137,7 +140,8 @@ def _read_entry(stream: BinaryIO) -> Member:
     numbers = [size, packed, offset]
     for place, number in enumerate(numbers):
         if number == _U32_MAX and len(wide) >= 8:
-            numbers[place], wide = int.from_bytes(wide[:8], "little"), wide[8:]
+            numbers[place] = int.from_bytes(wide[:8], "little")
+            wide = wide[8:]
     size, packed, offset = numbers
     return Member(name, flags, method, packed, size, offset)
 

@@ -78,7 +78,8 @@ def draft_facts(
     Facts that repeat the same record give a single draft. ``source`` is shown in place of a file name.
     """
     kinds = {name: kind for name, kind in writer.record_schema.kinds.items() if is_written_by_staff(kind)}
-    by_kind, problems = dict[str, list[Draft]](), list[CellProblem]()
+    by_kind = dict[str, list[Draft]]()
+    problems = list[CellProblem]()
     seen = dict[object, CheckedFields]()
     for number, fact in enumerate(facts, start=1):
         row = Row(number, {LOCAL_ID: str(fact.pupil)}, file=source)
@@ -109,7 +110,8 @@ def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str
     """Convert values to the types that records store; also return an error for each value of an unsupported
     type.
     """
-    values, faults = dict[str, Any](), dict[str, str]()
+    values = dict[str, Any]()
+    faults = dict[str, str]()
     for name, value in fields.items():
         if type(value) is str or type(value) is int:
             values[name] = value

@@ -49,7 +49,8 @@ def is_named(name: str, written: str) -> bool:
     before the surname are enough if they are in order: ``Сказкина А. Б.``, ``А. Сказкина``. For that, the
     first word of ``name`` counts as the surname, so ``S. Baker`` names "Baker Sam", but not "Sam Baker".
     """
-    name_words, text_words = words_of(name), words_of(written)
+    name_words = words_of(name)
+    text_words = words_of(written)
     initials = [word for word in text_words if len(word) == 1]
     if len(name_words) == len(text_words) >= _OWN_WORDS and not initials:
         return name_words == text_words or sorted(map(_look_of, name_words)) == sorted(

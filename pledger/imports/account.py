@@ -95,7 +95,9 @@ def _table_account(
     asked = table.asked | {
         row for row, (first, *_) in table.records.items() if (first.file, first.cell) in waiting
     }
-    reasons, taken, cells = dict(table.left_out), list[int](), dict[str, list[str]]()
+    reasons = dict(table.left_out)
+    taken = list[int]()
+    cells = dict[str, list[str]]()
     for row, records in table.records.items():
         faults = {record.cell: wrong.get((record.file, record.cell), "") for record in records}
         if row not in asked and all(faults.values()):

@@ -103,13 +103,16 @@ def read_marksheet(sheet: Sheet, label: str, owner: str) -> Marksheet:
     heading, own_texts = unsealed
     own_texts |= in_all_languages({"": INSTRUCTION}).keys()
     header_row, names, marks = _header_of(sheet, label)
-    rows, others = list[MarkRow](), list[str]()
+    rows = list[MarkRow]()
+    others = list[str]()
     for number, cells in sorted(sheet.rows.items()):
         texts = {place: text for place, text in cells.items() if text not in own_texts}
-        name, mark = texts.pop(names, ""), texts.pop(marks, "")
+        name = texts.pop(names, "")
+        mark = texts.pop(marks, "")
         others += texts.values()
         if number != header_row and (name or mark):
-            cell, fault = f"{letters_of(marks)}{number}", _fault_of(sheet, number, names, marks)
+            cell = f"{letters_of(marks)}{number}"
+            fault = _fault_of(sheet, number, names, marks)
             rows.append(MarkRow(number=number, name=name, mark=mark, cell=cell, fault=fault))
     return Marksheet(heading=heading, rows=rows, other_texts=others)
 
@@ -137,7 +140,8 @@ def _unseal(sheet: Sheet, owner: str) -> tuple[Heading, set[str]] | None:
 
 def _header_of(sheet: Sheet, label: str) -> tuple[int, int, int]:
     """Return the row of the headers, the column of the names, and the column of the marks."""
-    fields, found = in_all_languages(HEADERS), list[tuple[int, list[int]]]()
+    fields = in_all_languages(HEADERS)
+    found = list[tuple[int, list[int]]]()
     for number, cells in sheet.rows.items():
         headers = sorted((fields[text], place) for place, text in cells.items() if text in fields)
         if {name for name, _ in headers} == HEADERS.keys():

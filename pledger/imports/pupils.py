@@ -75,7 +75,10 @@ class PupilChooser:
 
         ``is_mixed`` is set if the file as a whole lists mostly strangers.
         """
-        self._grid, self._mentions, self._school, self._form = grid, mentions, school, form
+        self._grid = grid
+        self._mentions = mentions
+        self._school = school
+        self._form = form
         self._found = {
             mention: (pupil,)
             if (pupil := mention.numbered(school.pupils))
@@ -108,11 +111,14 @@ class PupilChooser:
         two different children. ``needs_notice`` is set if records for a pupil who has left need a
         confirmation.
         """
-        grid, main_class = self._grid, self._main_class()
+        grid = self._grid
+        main_class = self._main_class()
         decided = {mention: self._narrow(mention, main_class, needs_notice) for mention in self._found}
         counts = Counter((decided[mention][0], facts[row]) for row, mention in self._mentions.items())
-        sizes, several = Counter(self._mentions.values()), self._written_differently()
-        chosen, unsure = dict[int, str](), dict[str, UnsurePupil]()
+        sizes = Counter(self._mentions.values())
+        several = self._written_differently()
+        chosen = dict[int, str]()
+        unsure = dict[str, UnsurePupil]()
         is_answered = any(name == "pupil" for name, _ in self._form.answers)
         children = {
             (self._scopes(one), one.local_id, one.second_number, one.school, decided[one]) for one in decided
@@ -216,7 +222,8 @@ class PupilChooser:
         """Return the pupils that a row may refer to, and the reason to ask the user ("" if the match is
         certain).
         """
-        pupils, class_name = self._found[mention], mention.class_name
+        pupils = self._found[mention]
+        class_name = mention.class_name
         if not pupils:
             return (), Sentence("not in the class register: who is it?")
         if not self._agreeing[mention]:

@@ -63,9 +63,11 @@ def _letter_of(part: str) -> str:
 @erasable_cache(maxsize=8192)
 def terms_in(text: str) -> frozenset[str]:
     """Return all terms that a text names, in the form of records (``q1``, ``t3``, ``h2``, ``year``)."""
-    text, terms = plain(text), set[str]()
+    text = plain(text)
+    terms = set[str]()
     for match in _TERM.finditer(text):
-        number, part = match["number"] or match["number_last"], match["part"] or match["part_first"]
+        number = match["number"] or match["number_last"]
+        part = match["part"] or match["part_first"]
         count = (_ROMAN.get(number) or int(number)) if number else _ORDINALS[match["ordinal"]]
         letter = _letter_of(part)
         if count <= _TERMS_OF_YEAR[letter]:
@@ -118,11 +120,13 @@ _DAYS = (
 @erasable_cache(maxsize=8192)
 def days_in(text: str) -> tuple[str, ...]:
     """Return the dates in a text, as ``2026-09-01``. Ambiguous dates such as ``03/04/2026`` are ignored."""
-    text, days = plain(text), dict[str, None]()
+    text = plain(text)
+    days = dict[str, None]()
     for pattern in _DAYS:
         for match in pattern.finditer(text):
             parts = match.groupdict()
-            month, day = int(parts.get("month") or 0), int(parts["day"])
+            month = int(parts.get("month") or 0)
+            day = int(parts["day"])
             for names in _MONTHS if "name" in parts else ():
                 month = names.index(parts["name"]) + 1 if parts["name"] in names else month
             if 1 <= month <= 12 and 1 <= day <= 31:

@@ -223,7 +223,8 @@ class HeadListHistory:
         rows = rows_that_fit(rows)
         if self.digest and (roster, rows) == (self._roster, self._rows):
             return False
-        self._roster, self._rows = roster, rows
+        self._roster = roster
+        self._rows = rows
         self._by_log = {row.log: row for row in rows}
         self.digest = digest_of(roster, rows)
         self._before.pop(self.digest, None)
@@ -272,7 +273,8 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
     Raise `Malformed` if invalid.
     """
     fields = dict(parse_qsl(query, keep_blank_values=True))
-    since, wait = fields.pop("since", None), fields.pop("wait", "0")
+    since = fields.pop("since", None)
+    wait = fields.pop("wait", "0")
     is_wait = wait.isascii() and wait.isdigit() and len(wait) <= 2 and int(wait) <= WAIT_MAX_S
     if fields or not is_wait or (since is not None and len(since) != 64):
         raise Malformed(

@@ -121,8 +121,10 @@ def parse_invitation(text: str) -> Invitation:
         with suppress(ValueError):  # no base32 has this length, or the unit is not UTF-8
             letters = match["letters"]
             decoded = base64.b32decode(letters + "=" * (-len(letters) % 8), casefold=True)
-            data, checksum = decoded[:-_CHECKSUM_BYTES], decoded[-_CHECKSUM_BYTES:]
-            sort, unit = data[2 * _HASH_BYTES :][:1], data[2 * _HASH_BYTES + 1 :].decode()
+            data = decoded[:-_CHECKSUM_BYTES]
+            checksum = decoded[-_CHECKSUM_BYTES:]
+            sort = data[2 * _HASH_BYTES :][:1]
+            unit = data[2 * _HASH_BYTES + 1 :].decode()
             if checksum == _checksum(data) and sort in ((b"\0", b"\1") if unit else (b"",)):
                 return Invitation(
                     url=match["url"],

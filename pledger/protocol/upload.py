@@ -73,7 +73,8 @@ def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBo
     match = _VALUE.fullmatch(value)
     if match is None:
         raise Malformed("the {header} header must consist of a key, a hash and a signature", HEADER)
-    key, digest = bytes.fromhex(match[1]), match[2]
+    key = bytes.fromhex(match[1])
+    digest = match[2]
     try:
         signature = base64.b64decode(match[3], validate=True)
     except binascii.Error:

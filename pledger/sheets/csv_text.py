@@ -40,7 +40,8 @@ _ODD = re.compile(
 _ODD_MAX = 0.1
 """Largest share of such words in a Russian text."""
 _WORD = re.compile("[А-Яа-яЁё]+[А-Яа-яЁё ]{0,30}")
-_CENTRAL, _WESTERN = "windows-1250", "windows-1252"
+_CENTRAL = "windows-1250"
+_WESTERN = "windows-1252"
 _OF_CENTRAL = re.compile("[³¹£¯¥Ÿšž]")
 """Characters that windows-1252 shows for Polish, Czech and Slovak letters."""
 _ACCENTED = re.compile(r"[^\W\d_]*[^\W\d_a-zA-Z][^\W\d_]*")
@@ -111,11 +112,15 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
 
 def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
     """Decode bytes that are not UTF-8 in the Russian, Western or Central European encoding that fits."""
-    row, text, encoding, word = _row_of(data, start), data.decode(_RUSSIAN, errors="replace"), _RUSSIAN, _WORD
+    row = _row_of(data, start)
+    text = data.decode(_RUSSIAN, errors="replace")
+    encoding = _RUSSIAN
+    word = _WORD
     words = set(_FOREIGN_WORD.findall(text))
     if sum(_ODD.search(word) is not None for word in words) > _ODD_MAX * len(words):
         text = data.decode(_WESTERN, errors="replace")
-        encoding, word = _CENTRAL if _OF_CENTRAL.search(text) else _WESTERN, _ACCENTED
+        encoding = _CENTRAL if _OF_CENTRAL.search(text) else _WESTERN
+        word = _ACCENTED
         text = data.decode(encoding, errors="replace")
         accents = sum(not sign.isascii() for sign in text)
         if "\ufffd" in text or accents > _ACCENTS_MAX * sum(map(str.isalpha, text)):

@@ -24,7 +24,8 @@ _SPACES = (f"{_TEXT}s", f"{_TEXT}tab", f"{_TEXT}line-break")
 def read_ods(content: bytes) -> Iterator[Sheet]:
     """Yield the sheets in the part ``content.xml``. Raises errors of any class if it is damaged."""
     root = etree.fromstring(content, etree.XMLParser(resolve_entities=False))
-    struck, hidden = set[str](), set[str]()
+    struck = set[str]()
+    hidden = set[str]()
     for style in root.iter(f"{_STYLE}style"):
         name = style.get(f"{_STYLE}name", "")
         if any(part.get(f"{_STYLE}text-line-through-style", "none") != "none" for part in style):
@@ -39,7 +40,8 @@ def read_ods(content: bytes) -> Iterator[Sheet]:
 
 def _read_cells(table: Element, sheet: Sheet, struck: Set[str]) -> None:
     """Store the cells of a table. ``struck`` has the names of the styles that strike text out."""
-    areas, struck_columns = list[tuple[int, int, int, int]](), set[int]()
+    areas = list[tuple[int, int, int, int]]()
+    struck_columns = set[int]()
     for columns, element in _repeated(table.iter(f"{_TABLE}table-column"), "columns"):
         if _is_hidden(element):
             sheet.hidden_columns.update(columns)

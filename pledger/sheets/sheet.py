@@ -71,7 +71,8 @@ class Sheet:
 
     def merge(self, areas: list[tuple[int, int, int, int]]) -> None:
         """Note merged areas, each as top, left, bottom and right. All cells must be stored before."""
-        rows, columns = sorted(self.rows), self.columns
+        rows = sorted(self.rows)
+        columns = self.columns
         for top, left, bottom, right in areas:
             text = self.rows.get(top, {}).get(left)
             covered = columns[bisect_left(columns, left) : bisect_right(columns, right)]
@@ -121,7 +122,9 @@ def shown_number(number: float, code: str, first_day: datetime.date) -> Shown:
     digits = _DIGITS.fullmatch(form)
     if not form or digits is None:
         return general, ""
-    whole, decimals, percent = digits[1] or "", digits[2] or "", digits[3]
+    whole = digits[1] or ""
+    decimals = digits[2] or ""
+    percent = digits[3]
     exact = Decimal(general) * (100 if percent else 1)
     rounded = exact.quantize(Decimal(10) ** -min(len(decimals), 10), ROUND_HALF_UP)
     before, _, after = f"{rounded:f}".partition(".")

@@ -17,7 +17,9 @@ from pledger.sheets.sheet import Sheet
 
 _UNSEEN = ("script", "style", "title", "head", "comment", "documentproperties", "worksheetoptions")
 _STRUCK = ("s", "strike", "del")
-_CELLS, _ROWS, _TABLES = ("td", "th", "cell"), ("tr", "row"), ("table", "worksheet")
+_CELLS = ("td", "th", "cell")
+_ROWS = ("tr", "row")
+_TABLES = ("table", "worksheet")
 _LINES = ("br", "p", "div", "h1", "h2", "h3", "h4", "h5", "h6", "li", "body", "caption")
 """Elements that begin a new line outside of tables."""
 _SIZE = re.compile(r"\s*([0-9]{1,5})")
@@ -76,7 +78,8 @@ class _PageReader:
             self._begin_cell(sizes, sizes.get("index", 0) if tag == "cell" else 0)
         elif tag in (*_TABLES, *_ROWS, "pre"):
             self._store_text()
-            self._has_table, self._next_column = True, 1
+            self._has_table = True
+            self._next_column = 1
             if tag in _ROWS:
                 self._row += 1
                 if is_hidden:
@@ -128,7 +131,8 @@ class _PageReader:
         if (bottom, right) != (self._row, column):
             self._areas.append((self._row, column, bottom, right))
             self._covered.update(dict.fromkeys(range(column, right + 1), bottom))
-        self._cell_column, self._next_column = column, right + 1
+        self._cell_column = column
+        self._next_column = right + 1
 
     def _break_line(self) -> None:
         if self._cell_column:
@@ -142,7 +146,8 @@ class _PageReader:
         if seen or struck:
             self._row += not (self._cell_column and self._row)
             self._sheet.put(self._row, self._cell_column or 1, seen or struck, "" if seen else "struck")
-        self._cell_column, self._texts = 0, {"seen": [], "struck": []}
+        self._cell_column = 0
+        self._texts = {"seen": [], "struck": []}
 
 
 _HEADER_WORD = re.compile(r"\S+?,\s\S+|\S+")

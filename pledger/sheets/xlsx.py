@@ -91,7 +91,8 @@ class Workbook:
         }
 
     def _read_styles(self, path: str) -> None:
-        codes, struck = dict(BUILT_IN_FORMATS), list[bool]()
+        codes = dict(BUILT_IN_FORMATS)
+        struck = list[bool]()
         for group in self._elements(path, "numFmts", "fonts", "cellXfs"):
             for item in group.iterfind("{*}numFmt"):
                 codes[int(item.get("numFmtId", "0"))] = item.get("formatCode", "")
@@ -102,7 +103,8 @@ class Workbook:
                 self._styles.append((code, font < len(struck) and struck[font]))
 
     def _read_cells(self, path: str, sheet: Sheet) -> None:
-        row, areas = 0, list[tuple[int, int, int, int]]()
+        row = 0
+        areas = list[tuple[int, int, int, int]]()
         for item in self._elements(path, "row", "col", "mergeCell"):
             tag = etree.QName(item).localname
             is_hidden = item.get("hidden") in _YES or float(item.get("ht") or item.get("width") or 1) == 0

@@ -42,7 +42,8 @@ from tools.bench.processes import listening
 CLIENTS = 64
 PUPILS_OF_CLERK = 64
 GRANTS_OF_ENTRY = 16
-LIST_PUPILS, LIST_SUBJECTS = 30, 10
+LIST_PUPILS = 30
+LIST_SUBJECTS = 10
 LIST_RECORDS = LIST_PUPILS * LIST_SUBJECTS
 """Marks in a class list."""
 
@@ -128,7 +129,8 @@ class BusySchool:
 
     def mark(self, number: int) -> Submission:
         """Return a pupil's mark, signed by the pupil's clerk."""
-        clerk, turn = number % CLIENTS, number // CLIENTS
+        clerk = number % CLIENTS
+        turn = number // CLIENTS
         pupil = _pupil(clerk, turn % PUPILS_OF_CLERK)
         fields = {"subject_title": f"s{turn // PUPILS_OF_CLERK}", "number": number}
         return self.agency.entry([mark(pupil, **fields)], by=f"clerk {clerk}", number=number)  # type: ignore[arg-type]

@@ -52,7 +52,9 @@ def write(folder: Path, entries: int) -> None:
             _put(folder / name, data)
     leaves = list(log.leaves)
     fill(log, 1)
-    base, tree, fold = folder / log.origin.path, CompactRange(), TileFold()
+    base = folder / log.origin.path
+    tree = CompactRange()
+    fold = TileFold()
     raws = chain(leaves, _leaves(log.leaves[-1], leaf_hash(leaves[-1]), len(leaves), entries))
     bundle: list[bytes] = []
     for size, raw in enumerate(raws, 1):

@@ -85,7 +85,8 @@ def main() -> None:
 
 def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the lines, each with the earlier revision as its reference."""
-    earlier, libraries = scratch / "earlier", scratch / "libraries"
+    earlier = scratch / "earlier"
+    libraries = scratch / "libraries"
     _check_out(revision, earlier, libraries)
     for tree in (earlier, REPOSITORY):
         for package in ("ledger", "pledger", "node", "cli"):

@@ -35,12 +35,14 @@ from pledger.protocol.procedures import submit
 from pledger.protocol.signed_request import Asker
 from tests.support.family_client import ask_family
 
-ANSWER_S, PAUSE_MAX_S = 30, 30
+ANSWER_S = 30
+PAUSE_MAX_S = 30
 RETRY_FOR_S = {429: 600, 502: 60, 503: 60, 504: 60}
 """These three are the page's."""
 APPEND_PAUSE_S = 0.25
 IDLE_APPENDS = 40
-SHARED_ADDRESS, CLERK_ADDRESS = "127.9.0.1", "127.3.0.1"
+SHARED_ADDRESS = "127.9.0.1"
+CLERK_ADDRESS = "127.3.0.1"
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +97,8 @@ def run_crowd(
     thread: it may make a backup, or wait for the hourly entry. The crowd comes again until all have returned.
     With ``is_one_address``, the clerk too has the parents' address. No certificate is checked.
     """
-    result, is_over = CrowdResult(), threading.Event()
+    result = CrowdResult()
+    is_over = threading.Event()
     append = partial(
         _append, url, SHARED_ADDRESS if is_one_address else CLERK_ADDRESS, next_submission, result
     )
@@ -161,7 +164,8 @@ async def _append(
             return await exchange(session, url, replace(request, headers={"Date": formatdate(usegmt=True)}))
 
     while not is_over():
-        body, start_s = next_submission(), time.monotonic()
+        body = next_submission()
+        start_s = time.monotonic()
         try:
             await drive(send, url, submit(body))
         except LedgerError as error:
@@ -227,7 +231,8 @@ async def _send_as_page(
         except Unreachable:  # a browser sends again if the node has closed a connection that was kept open
             return await exchange(session, url, request)
 
-    start_s, tries = time.monotonic(), itertools.count(1)
+    start_s = time.monotonic()
+    tries = itertools.count(1)
     while (response := await send()).status in RETRY_FOR_S:
         if time.monotonic() - start_s > RETRY_FOR_S[response.status]:
             raise Unreachable(f"still status {response.status}")

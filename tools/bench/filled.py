@@ -53,8 +53,10 @@ def found(agency: Agency) -> Node:
 
 def grow(owner: Agency, nodes: Sequence[Node], size: int) -> None:
     """Append signed entries to the owner's log up to ``size``. The first node is the owner's node."""
-    state, signer = nodes[0].own.sequencer.state, key(f"{owner.name} clerk")
-    hour, head = max(HOUR, state.hour), state.head
+    state = nodes[0].own.sequencer.state
+    signer = key(f"{owner.name} clerk")
+    hour = max(HOUR, state.hour)
+    head = state.head
     for start in range(state.size, size, STEP):
         leaves = list(_leaves(owner, start, min(size, start + STEP), hour, head, signer))
         head = leaves[-1].leaf_hash
@@ -66,7 +68,8 @@ def grow(owner: Agency, nodes: Sequence[Node], size: int) -> None:
 
 def pad(owner: Agency, nodes: Sequence[Node], size: int) -> None:
     """Append noise and a last signed entry to the owner's log up to ``size``, at all these nodes."""
-    start, end = nodes[0].own.sequencer.state.size, size - 1
+    start = nodes[0].own.sequencer.state.size
+    end = size - 1
     for first in range(start, end, STEP):
         rows = list(_noise(first, min(end, first + STEP)))
         hashes = [leaf_hash for _, leaf_hash, _ in rows]
@@ -97,7 +100,8 @@ def _noise(start: int, end: int) -> Iterator[tuple[int, bytes, bytes]]:
 
 def _sign(owner: Agency, nodes: Sequence[Node], hour: int, head: bytes) -> None:
     """Sign a checkpoint for the stored leaves, and bring the owner's sequencer up to date."""
-    node, origin = nodes[0], str(owner.origin)
+    node = nodes[0]
+    origin = str(owner.origin)
     tree = range_at(node.stores.leaves.reader(origin), node.stores.leaves.size(origin))
     checkpoint = Checkpoint(origin=origin, size=tree.size, root=tree.root())
     note = sign_checkpoint(checkpoint, key(f"{owner.name} log"))
@@ -110,7 +114,8 @@ def _sign(owner: Agency, nodes: Sequence[Node], hour: int, head: bytes) -> None:
 
 def copy(owner: Agency, node: Node, copier: Node) -> None:
     """Copy the owner's log from ``node`` to ``copier``."""
-    origin, state = str(owner.origin), copier.replicas.states()[str(owner.origin)]
+    origin = str(owner.origin)
+    state = copier.replicas.states()[str(owner.origin)]
     raws = list(node.stores.leaves.leaves(origin, state.size, node.stores.leaves.size(origin)))
     if not raws:
         return
@@ -129,7 +134,8 @@ def _leaves(
 ) -> Iterator[StoredLeaf]:
     before, middle, after, close = _pattern(owner, hour)
     header_start = middle.index(_header_head(owner))
-    between, header_head = middle[:header_start], middle[header_start:]
+    between = middle[:header_start]
+    header_head = middle[header_start:]
     for index in range(start, end):
         root = hashlib.sha256(b"bench %d" % index).digest()
         header = header_head + root

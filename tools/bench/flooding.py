@@ -53,8 +53,11 @@ CLASS_SIZE = 35
 FLOOD_S = {"full": 15.0, "quick": 2.0}
 CONNECTIONS = 4
 """Of the slip, and of the stranger."""
-CLERK, SLIP, STRANGER = "127.0.2.1", "127.0.2.2", "127.0.2.3"
-LAST_DIGITS, LINK = seed("the last digits"), seed("a link")[:16]
+CLERK = "127.0.2.1"
+SLIP = "127.0.2.2"
+STRANGER = "127.0.2.3"
+LAST_DIGITS = seed("the last digits")
+LINK = seed("a link")[:16]
 
 Sent = tuple[str, bytes | None]
 """The path of a request, and the body of a ``POST``."""
@@ -91,7 +94,8 @@ class _FastSlip:
     """Has the node write a slip's requests, without reading the portfolio again for each."""
 
     def __init__(self, school: School, parent: Parent) -> None:
-        self._requests, self._parent = school.node.records.requests, parent
+        self._requests = school.node.records.requests
+        self._parent = parent
         self._portfolio = self._requests.access.portfolio(ANNA[0].pseudonym)
 
     def use_up_limits(self, marks: Sequence[Record]) -> None:
@@ -116,10 +120,8 @@ class _FastSlip:
 
     def ask(self, name: str, **arguments: Any) -> bytes:
         """Return the hash of the record that the node has written."""
-        asked, held = (
-            self._parent.sign(OfFamily(name=name, arguments=arguments)),
-            portfolio_records(self._portfolio),
-        )
+        asked = self._parent.sign(OfFamily(name=name, arguments=arguments))
+        held = portfolio_records(self._portfolio)
         answer = self._requests.families._write_requested(asked, self._portfolio, held, HOUR)
         assert answer and "limit" not in answer, (name, answer)
         written = self._requests.access.journal.pending()[-1]
@@ -129,7 +131,9 @@ class _FastSlip:
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the longest hold of the thread, and how many turns an append and a cosignature waited for."""
-    agencies, nodes, watch = filled.reopened(scratch, AGENCIES), Nodes(), _Watch()
+    agencies = filled.reopened(scratch, AGENCIES)
+    nodes = Nodes()
+    watch = _Watch()
     logging.getLogger("pledger").addHandler(logging.NullHandler())
     gc.set_threshold(*GC_THRESHOLDS)  # as in `pledger node run`
     gc.freeze()
@@ -167,7 +171,8 @@ class _Watch:
 
     @contextlib.contextmanager
     def watching(self) -> Iterator[None]:
-        run_charged, answer = Turns._run_charged, Service.answer
+        run_charged = Turns._run_charged
+        answer = Service.answer
 
         def run_timed(turns: Turns, payer: Any, *call: Any) -> Any:
             holds_s = self.holds_s.get(payer.address.rpartition(" at ")[2])
@@ -182,7 +187,8 @@ class _Watch:
                 self.ended += 1
 
         async def answer_counted(service: Service, request: Request) -> Response:
-            before, is_flooded = self.ended, service._node.config.agency == "district"
+            before = self.ended
+            is_flooded = service._node.config.agency == "district"
             response = await answer(service, request)
             if is_flooded and self.begun and request.path in self.waits and response.is_success:
                 self.waits[request.path].append(self.begun - before)
@@ -197,7 +203,8 @@ class _Watch:
 
 async def _flood(district: Agency, sport: Agency, seconds: float) -> None:
     """Let the slip, the stranger and the clerks of both agencies send for so long."""
-    end_s, numbers = time.monotonic() + seconds, itertools.count(10_000)
+    end_s = time.monotonic() + seconds
+    numbers = itertools.count(10_000)
 
     def append() -> Sent:
         number = next(numbers)
@@ -208,7 +215,8 @@ async def _flood(district: Agency, sport: Agency, seconds: float) -> None:
     def grant() -> Sent:
         return ENTRIES_PATH, sport.seal(sport.grant(f"clerk {next(numbers)}"))
 
-    slip, stranger = _of_slip(district), _of_stranger(district)
+    slip = _of_slip(district)
+    stranger = _of_stranger(district)
     await asyncio.gather(
         _send(district, CLERK, append, end_s, pause_s=0.1),
         _send(sport, CLERK, grant, end_s, pause_s=0.5),

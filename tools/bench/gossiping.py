@@ -72,9 +72,11 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
 
 def _certification_s(folder: Path, appends: int) -> float:
     """Return the median seconds from an append until all three nodes show it as certified."""
-    nodes, agencies = Nodes(), found_agencies(folder, ("centre", "district", "sport"), **INTERVALS)
+    nodes = Nodes()
+    agencies = found_agencies(folder, ("centre", "district", "sport"), **INTERVALS)
     put_off_scrubs(folder)
-    owner, times = agencies["district"], []
+    owner = agencies["district"]
+    times = []
     try:
         running = [nodes.start(agency, wait=False) for agency in agencies.values()]
         for node in running:
@@ -86,7 +88,8 @@ def _certification_s(folder: Path, appends: int) -> float:
 
         with HttpClient(owner.url) as client:
             for number in range(appends):
-                size, start = _size(running[0], owner, "size") + 1, time.monotonic()
+                size = _size(running[0], owner, "size") + 1
+                start = time.monotonic()
                 assert isinstance(post(client, owner, owner.grant(f"clerk {number}")), bytes)
                 wait_for(partial(is_certified, size), "certification")
                 times.append(time.monotonic() - start)
@@ -114,13 +117,15 @@ def _watch_network(folder: Path, count: int, seconds: float) -> dict[str, float]
     hosts = {name: f"127.0.1.{number}" for number, name in enumerate(names, 1)}
     first, *rest = found_agencies(folder, names, hosts=hosts, **INTERVALS).values()
     put_off_scrubs(folder)
-    nodes, processes = Nodes(), [_start_many(rest[number::PROCESSES]) for number in range(PROCESSES)]
+    nodes = Nodes()
+    processes = [_start_many(rest[number::PROCESSES]) for number in range(PROCESSES)]
     try:
         pid = nodes.start(first, wait=False).process.pid
         for agency in (first, *rest):
             wait_for(partial(_is_settled, agency, count), agency.name, SETTLED_S)
         time.sleep(CALM_S)
-        before_s, before_bytes = processor_s(pid), _loopback_bytes()
+        before_s = processor_s(pid)
+        before_bytes = _loopback_bytes()
         time.sleep(seconds)
         sent_kb = (_loopback_bytes() - before_bytes) / 1000
         return {

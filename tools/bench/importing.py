@@ -106,7 +106,8 @@ def prepare(scratch: Path, size: Size) -> None:
     with closing(owner.node()) as node:
         grants = [owner.seal(owner.grant(name)) for name in (COLLEAGUE, *(shape.clerk for shape in SHAPES))]
         assert all(isinstance(answer, bytes) for answer in node.own.sequencer.commit(grants, HOUR))
-        records, numbers = _earlier_records(local_ids, FILLED[size]), count(1)
+        records = _earlier_records(local_ids, FILLED[size])
+        numbers = count(1)
         while part := list(islice(records, RECORDS_MAX)):
             entry = owner.entry(part, by=COLLEAGUE, number=next(numbers))
             [answer] = node.own.sequencer.commit([owner.seal(entry)], HOUR)
@@ -115,7 +116,8 @@ def prepare(scratch: Path, size: Size) -> None:
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the time to read a portfolio, and the speeds of imports."""
-    agencies, nodes = filled.reopened(scratch, AGENCIES), Nodes()
+    agencies = filled.reopened(scratch, AGENCIES)
+    nodes = Nodes()
     yield Measurement(
         name=f"read a pupil's {GRADUATE_RECORDS} records at the node",
         unit="ms",
@@ -155,7 +157,9 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
             ours=speed(first, "whole"),
             rounds=ROUNDS,
         )
-        facts, imports, appends = FACTS[size], count(ROUNDS), count()
+        facts = FACTS[size]
+        imports = count(ROUNDS)
+        appends = count()
         yield Measurement(
             name=f"processor time of `Workspace.append`, {facts:,} facts",
             unit="s",
@@ -232,7 +236,8 @@ def _is_certified(node: RunningNode, size: int) -> bool:
 
 def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, number: int) -> ImportSpeeds:
     """Write a list with new marks, and let a process of the shape's clerk import it."""
-    path, subjects = scratch / "marks.csv", f"L{SHAPES.index(shape)}{number}"
+    path = scratch / "marks.csv"
+    subjects = f"L{SHAPES.index(shape)}{number}"
     lines = [
         f"p{pupil:05};{YEAR};q1;{subjects}-{subject};ru5;5;term"
         for pupil in range(rows // shape.marks)
@@ -246,7 +251,9 @@ def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, numbe
     assert (answer["recorded"], len(answer["entries"])) == (len(lines), -(-len(lines) // shape.entry_records))
     size = 1 + max(entry["index"] for entry in answer["entries"])
     wait_for(lambda: _is_certified(node, size), "certification")
-    start, read, end = answer["start"], answer["read"], time.monotonic()
+    start = answer["start"]
+    read = answer["read"]
+    end = time.monotonic()
     return ImportSpeeds(
         reading=len(lines) / (read - start),
         after_reading=len(lines) / (end - read),

@@ -28,7 +28,8 @@ _PUBLIC, _SECRET = bindings.crypto_sign_seed_keypair(bytes(32))
 
 def one_core() -> float:
     """Return the signatures a second on one core."""
-    messages, start = _signed_messages(), time.perf_counter()
+    messages = _signed_messages()
+    start = time.perf_counter()
     _check(messages)
     return SIGNATURES / (time.perf_counter() - start)
 
@@ -74,6 +75,7 @@ def _signed_messages() -> list[bytes]:
 
 def _check(messages: Sequence[bytes]) -> None:
     check = lib.crypto_sign_open
-    opened, opened_bytes = ffi.new("unsigned char[]", len(messages[0])), ffi.new("unsigned long long *")
+    opened = ffi.new("unsigned char[]", len(messages[0]))
+    opened_bytes = ffi.new("unsigned long long *")
     for message in messages:
         assert check(opened, opened_bytes, message, len(message), _PUBLIC) == 0

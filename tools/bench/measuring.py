@@ -89,8 +89,10 @@ def measure(work: Measurement, size: Size) -> Result:
     if work.warm_up and size == "full":
         for function in filter(None, (work.reference, work.ours)):
             function()
-    ours, reference = list[float](), list[float]()
-    start, others_s = time.monotonic(), _busy_s() - _own_s()
+    ours = list[float]()
+    reference = list[float]()
+    start = time.monotonic()
+    others_s = _busy_s() - _own_s()
     for _ in range(work.rounds if size == "full" else min(work.rounds, 2)):
         if work.reference:
             reference.append(work.reference())
@@ -167,14 +169,16 @@ def _busy_s() -> float:
 def _own_s() -> float:
     """Return the processor time of this process and of all its descendants, ended or running."""
     usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-    parents, ticks = dict[int, int](), dict[int, int]()
+    parents = dict[int, int]()
+    ticks = dict[int, int]()
     for folder in Path("/proc").glob("[0-9]*"):
         pid = int(folder.name)
         try:
             fields = _stat(pid)
         except OSError:  # the process has just ended
             continue
-        parents[pid], ticks[pid] = int(fields[1]), sum(map(int, fields[11:15]))
+        parents[pid] = int(fields[1])
+        ticks[pid] = sum(map(int, fields[11:15]))
 
     def is_descendant(pid: int) -> bool:
         return pid in parents and (parents[pid] == os.getpid() or is_descendant(parents[pid]))

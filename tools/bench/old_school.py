@@ -52,7 +52,8 @@ class RunningSchool:
 
     def __init__(self, folder: Path, pupils: int, stack: ExitStack) -> None:
         """Start the node of the school in ``folder``. All processes end with ``stack``."""
-        self._pupils, self._stack = pupils, stack
+        self._pupils = pupils
+        self._stack = stack
         self._clerk = Clerk(filled.reopened(folder)["district"], "clerk", folder / "clerk")
         self._free_marks = product(range(CLASS_SIZE), SUBJECTS)
         nodes = Nodes()
@@ -230,7 +231,8 @@ def _copy_of_schools(folder: Path, pupils: int) -> Path:
 
     The copy is always at the same path, because a node whose database has moved takes no entries.
     """
-    kept, copy = folder / str(pupils), folder / "copy"
+    kept = folder / str(pupils)
+    copy = folder / "copy"
     shutil.rmtree(copy, ignore_errors=True)
     if kept.exists():
         shutil.copytree(kept, copy)

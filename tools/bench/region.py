@@ -100,7 +100,8 @@ def _write_region(folder: Path, sizes: Sizes, schools: int) -> None:
     agency = founded(folder, publish_interval_s=1.0, pull_interval_s=1.0)["district"]
     agency.change_config("proxies = []", 'proxies = ["127.0.0.1"]')
     with closing(agency.node()) as node:
-        region, few = Region(agency, node, now_ms=_now_ms()), range(1, sizes.few_schools + 1)
+        region = Region(agency, node, now_ms=_now_ms())
+        few = range(1, sizes.few_schools + 1)
         region.add_schools(schools)
         for school in few:
             names = [family.name for family in region.enrol(school, sizes.parents // len(few), marks=0)]
@@ -124,17 +125,20 @@ class MeasuredRegion:
 
     def __init__(self, folder: Path, sizes: Sizes, stack: ExitStack) -> None:
         """Start no node yet. All processes end with ``stack``."""
-        self._agency, self._sizes = filled.reopened(folder)["district"], sizes
+        self._agency = filled.reopened(folder)["district"]
+        self._sizes = sizes
         self._region = Region(self._agency, None, now_ms=_now_ms())  # type: ignore[arg-type]  # it only signs
         self._nodes = Nodes()
         stack.callback(self._nodes.end)
         self._crowd = [_slip_of(number) for number in range(sizes.parents)]
-        self._visitors, self._unopened = cycle(self._crowd), count(sizes.parents)
+        self._visitors = cycle(self._crowd)
+        self._unopened = count(sizes.parents)
         self._numbers = count(1_000_000)
 
     def idle_minute(self) -> float:
         """Ask what an open office asks each minute."""
-        pid, clerk = self._pid(), self._region.staff(1).asker()
+        pid = self._pid()
+        clerk = self._region.staff(1).asker()
         pupils = [portfolio_of("pupil 0", unit_of(1))]
 
         def ask() -> None:
@@ -173,7 +177,8 @@ class MeasuredRegion:
         """Erase marks of the last pupil, one by one, among all index rows that the sizes name."""
         self._stop()
         with closing(self._agency.node()) as node, self._among_noise(node):
-            access, number = node.records.requests.access, self._sizes.parents - 1
+            access = node.records.requests.access
+            number = self._sizes.parents - 1
             pupil = portfolio_of(f"pupil {number}", unit_of(self._sizes.few_schools))
             live = access.portfolio(pupil).live.values()
             marks = [record for record in live if record.kind == "subject_result"][:REPEATS]
@@ -187,10 +192,8 @@ class MeasuredRegion:
         with self._after_a_busy_hour(due_in_s=20):
             pass
         self._pid()
-        node, folder = (
-            self._nodes.started[-1],
-            self._agency.directory.with_name(f"backup-{next(self._numbers)}"),
-        )
+        node = self._nodes.started[-1]
+        folder = self._agency.directory.with_name(f"backup-{next(self._numbers)}")
         earlier = len(node.events())
 
         def has_entered() -> bool:
@@ -307,7 +310,8 @@ class MeasuredRegion:
     @contextmanager
     def _among_noise(self, node: Node) -> Iterator[None]:
         """Add index rows in proportion to the schools. Records for them would take an hour to write."""
-        database, noise = node.stores.database, random.Random(0)
+        database = node.stores.database
+        noise = random.Random(0)
         schools = len(node.own.sequencer.state.authority.grants) // self._region.keys_per_school
         places = range(NOISE_PLACE, NOISE_PLACE + self._sizes.index_rows * schools // self._sizes.schools)
         tags = sorted(noise.randbytes(16) for _ in places[::100])

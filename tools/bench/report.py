@@ -64,7 +64,10 @@ def say(text: str) -> None:
 
 def _row(result: Result) -> tuple[str, ...]:
     """Return the cells of a row, in the order of `HEAD`."""
-    work, reference, ratio, goals = result.work, "", "", list[str]()
+    work = result.work
+    reference = ""
+    ratio = ""
+    goals = list[str]()
     shown = "{:.2f}".format if result.reference else _figure
     if result.reference:
         reference = f"{_figure(statistics.median(result.reference))} ({work.reference_name})"

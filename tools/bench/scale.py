@@ -95,7 +95,8 @@ def _limits(measured: Callable[[str], float]) -> dict[str, str]:
 
 
 def _country(measured: Callable[[str], float]) -> dict[str, str]:
-    singles, listed = RECORDS * (1 - IN_LISTS), RECORDS * IN_LISTS
+    singles = RECORDS * (1 - IN_LISTS)
+    listed = RECORDS * IN_LISTS
     entries = singles + listed / LIST_RECORDS
     node_gb = (singles * measured("disk, one record") + listed * measured("disk, 100 records")) / 1e9
     public_gb = entries * (LEAF_BYTES + HASH_BYTES) / 1e9

@@ -31,7 +31,8 @@ from tools.bench import filled
 
 CLASS_SIZE = 30
 _CODES = [names[0].lstrip("~") for names in curricula()["ru"]]
-SUBJECTS, _OTHER_SUBJECTS = _CODES[:10], _CODES[10:20]
+SUBJECTS = _CODES[:10]
+_OTHER_SUBJECTS = _CODES[10:20]
 TERMS = ("q1", "q2", "q3", "q4")
 YEAR = int(school_year(datetime.date.today())[:4])
 """The year in which the current school year began."""
@@ -43,7 +44,8 @@ def write(folder: Path, count: int, *, is_old: bool) -> None:
     """Found an agency in ``folder``, and record a school of ``count`` pupils, a multiple of 30."""
     agency = found_agencies(folder, publish_interval_s=1.0, pull_interval_s=1.0)["district"]
     filled.found(agency).close()
-    clerk, nodes = clerk_of(agency, folder / "clerk"), Nodes()
+    clerk = clerk_of(agency, folder / "clerk")
+    nodes = Nodes()
     first = YEAR - YEARS_KEPT - 1 if is_old else YEAR
     expired = list[bytes]()
     try:
@@ -68,7 +70,8 @@ def local_id(number: int) -> str:
 
 def enrolments(count: int, date: str) -> list[Record]:
     """Return an enrolment of each pupil on an ISO date in September."""
-    year, records = int(date[:4]), list[Record]()
+    year = int(date[:4])
+    records = list[Record]()
     for number in range(count):
         level = _level(number, year)
         stage = "primary" if level <= 4 else "basic" if level <= 9 else "secondary"
@@ -79,7 +82,9 @@ def enrolments(count: int, date: str) -> list[Record]:
 
 def enrol(session: Session, count: int, date: str, *, is_first: bool = False) -> None:
     """Record that the pupils are in their classes from ``date`` on. New pupils get notices and names."""
-    year, records, newcomers = int(date[:4]), enrolments(count, date), tuple[Pupil, ...]()
+    year = int(date[:4])
+    records = enrolments(count, date)
+    newcomers = tuple[Pupil, ...]()
     if is_first:
         notice = {"text_hash": "ab" * 32, "lang": "ru", "shown_on": date, "channel": "paper"}
         records += [_make(number, "notice", year, "152-fz", notice) for number in range(count)]

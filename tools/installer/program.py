@@ -65,7 +65,8 @@ def build_installer(wheel: Path) -> Path:
 
 def _add_python(archives: Sequence[Path], program: Path) -> None:
     for archive in archives:
-        package, unpacked = package_of(archive.name), archive.with_suffix("")
+        package = package_of(archive.name)
+        unpacked = archive.with_suffix("")
         run("micromamba", "package", "extract", archive, unpacked)
         for pattern in CONDA_FILES[package]:
             paths = list(unpacked.glob(pattern))

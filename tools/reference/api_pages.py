@@ -75,7 +75,8 @@ def _definition(item: typing.Any) -> ast.ClassDef | ast.FunctionDef:
 def _class(definition: ast.ClassDef) -> Iterator[str]:
     """Yield a class's docstring, its attributes and properties, and then its methods."""
     yield from _docstring(definition)
-    attributes, methods = [], []
+    attributes = []
+    methods = []
     for node, following in zip_longest(definition.body, definition.body[1:]):
         match node:
             case ast.AnnAssign(target=ast.Name(id=name)):

@@ -108,7 +108,8 @@ def _title_of(path: Path) -> str:
 
 def _with_site_links(text: str, source: Path) -> tuple[str, set[Path]]:
     """Return the text with links to pages, and the paths that it links to. MkDocs reports broken links."""
-    folder, targets = source if source.is_dir() else source.parent, set[Path]()
+    folder = source if source.is_dir() else source.parent
+    targets = set[Path]()
 
     def replace(link: re.Match[str]) -> str:
         if not link["path"] or not (target := (folder / link["path"]).resolve()).exists():
@@ -121,7 +122,9 @@ def _with_site_links(text: str, source: Path) -> tuple[str, set[Path]]:
 
 def _with_indented_lists(text: str) -> str:
     """Return the text with four spaces for each level of a list, and an empty line before each item."""
-    lines, columns, is_code = list[str](), list[int](), False
+    lines = list[str]()
+    columns = list[int]()
+    is_code = False
     for line in text.splitlines():
         content = line.lstrip(" ")
         indent = len(line) - len(content)

@@ -98,7 +98,8 @@ def invite(school: str | None, issuer: str | None, url: str | None, directory: P
     if school is not None or issuer is not None:
         unit, is_issuer = unit_of(school, issuer)
         invitation = replace(invitation, unit=check_unit(unit), is_issuer=is_issuer)
-    for_staff, for_agency = _staff_steps(config, invitation), _agency_steps(config, rosters)
+    for_staff = _staff_steps(config, invitation)
+    for_agency = _agency_steps(config, rosters)
     value = {"invitation": str(invitation), "url": invitation.url, "ledger_id": invitation.ledger_id.hex()}
     output.show(value | {"staff": steps_value(for_staff), "agency": steps_value(for_agency)}, str(invitation))
     output.remark(
@@ -150,7 +151,8 @@ def _agency_steps(config: Config, rosters: Sequence[Roster]) -> list[Step]:
             as_typed([*join, "--agency", "NAME", *url, *networks, "--dir", "FOLDER", "--no-wait"]),
         )
     ]
-    voting, accept = ["pledger", "admit", "CODE"], ["pledger", "join", "--dir", "FOLDER"]
+    voting = ["pledger", "admit", "CODE"]
+    accept = ["pledger", "join", "--dir", "FOLDER"]
     agencies = rosters[-1].agencies
     vote = say("Each of these agencies votes, with its own key and folder: {agencies}", ", ".join(agencies))
     if len(agencies) == 1:
@@ -243,7 +245,8 @@ def admit(
         refuse_options(["root_key_file", "root_passphrase_file", "may_overrule"], "-o")
     voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
     codes = list(dict.fromkeys(map(parse_code, codes)))
-    config, rights = load_config(directory), _Rights(**typed)
+    config = load_config(directory)
+    rights = _Rights(**typed)
     url = url or command_url(config)
     is_staff = any(value is not None for value in typed.values())
     requests = [admission.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes]
@@ -270,12 +273,15 @@ def _admit_staff(
     applicants = {admission.check_new_staff(config, request, authority) for request in requests}
     if len(applicants) > 1:
         raise Usage("these requests are for different schools: admit the staff of one school at a time")
-    [applicant], agency, today = applicants, open_agency(config.directory, url), now().date()
+    [applicant] = applicants
+    agency = open_agency(config.directory, url)
+    today = now().date()
     if (rights.school, rights.issuer) != (None, None):
         unit, is_issuer = unit_of(rights.school, rights.issuer)
         admission.check_requested_unit(applicant, unit, is_issuer=is_issuer)
     role, until = _ask_role_and_day(applicant, rights, today)
-    schema, kinds = agency.roster.record_schema, rights.kinds or ALL_KINDS
+    schema = agency.roster.record_schema
+    kinds = rights.kinds or ALL_KINDS
     scope = scope_for(schema, role, kinds, unit=applicant.unit, is_issuer=applicant.is_issuer)
     registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
     known = registered_about(agency.outbox(registrar), scope.unit)
@@ -321,7 +327,8 @@ def _ask_role_and_day(
     applicant: NewStaff, rights: _Rights, today: datetime.date
 ) -> tuple[str, datetime.date]:
     """Return the role and the last day of a grant. Without a terminal, the options have to name both."""
-    role, until = rights.role, rights.until
+    role = rights.role
+    until = rights.until
     if role is None or until is None:
         if not output.is_attended():
             raise Usage("a member of staff of {unit} asks for rights: add --role and --until", applicant.unit)
@@ -358,7 +365,8 @@ def _admit_agencies(
 ) -> None:
     """Show the next roster, ask for confirmation, and vote with the root key."""
     plan = admission.plan_admission(config, requests)
-    before, draft = plan.ballot.before, plan.ballot.draft
+    before = plan.ballot.before
+    draft = plan.ballot.draft
     urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
     known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
     networks = ask_networks(config.url, urls, known)
@@ -392,7 +400,8 @@ def _admit_agencies(
 
 def _warnings(plan: admission.AdmissionPlan) -> list[Part]:
     """Return the warnings for a voter: votes for a competing draft, and a quorum that needs every agency."""
-    draft, lines = plan.ballot.draft, list[Part]()
+    draft = plan.ballot.draft
+    lines = list[Part]()
     if plan.other_voters:
         lines.append(
             say(

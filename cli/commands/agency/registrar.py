@@ -326,7 +326,8 @@ def _too_narrow(agency: AgencyDirectory, grants: Sequence[StaffGrant]) -> list[W
 
 
 def _widening_value(widening: Widening) -> dict[str, Any]:
-    grant, scope = widening.wider, widening.wider.scope
+    grant = widening.wider
+    scope = widening.wider.scope
     return {"key": grant.key.hex(), "school": scope.unit, "role": scope.role, "lacks": list(widening.added)}
 
 

@@ -238,7 +238,8 @@ def _show_outcome(
     config: Config, entry: Entry, outcome: EraOutcome, shown: Sequence[Part], stolen_on: datetime.date | None
 ) -> None:
     """Print whether the node has applied the repair, and the next steps. Exit with code 3 if it failed to."""
-    value, commands = _opening_value(entry), NodeCommands(config.directory)
+    value = _opening_value(entry)
+    commands = NodeCommands(config.directory)
     lines = {
         "open": say("The log is repaired. The node now writes to {origin}.", value["origin"]),
         "signed": say("The repair is signed. To apply it, start the node: {command}", commands.start),

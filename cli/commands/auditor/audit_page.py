@@ -93,7 +93,8 @@ def render_report(
 
     ``since`` is the path of the earlier dossier. ``limits`` are the caveats of the user's trust anchor.
     """
-    audit, findings = outcome.audit, findings_of(report)
+    audit = outcome.audit
+    findings = findings_of(report)
     titles = {agency: title for roster in audit.rosters for agency, title in roster.titles.items()}
     page = templates(Path(__file__).parent, "status", "report").get_template("audit.html")
     text = page.render(
@@ -134,7 +135,8 @@ def _part(title: str, agency: AgencyVerifier, log: LogVerifier) -> AgencyPart:
     state = agency.standing.state
     assert state is not None
     history = agency.counted()
-    growth, before = [], 0
+    growth = []
+    before = 0
     for branch, size in history:
         growth += [(branch.origin.era, day, before + count) for day, count in _days(branch, size)]
         before += size
@@ -177,7 +179,8 @@ def _rights(agency: AgencyVerifier, authority: Authority) -> Iterator[Right]:
         return next(day for day, size in branches[place.era].size_by_day.items() if size > place.index)
 
     for key, grants in authority.grants.items():
-        valid, revoked = valid_grants(authority, key), authority.revoked.get(key)
+        valid = valid_grants(authority, key)
+        revoked = authority.revoked.get(key)
         for placed in grants:
             yield Right(
                 key=key.hex()[:16],

@@ -135,7 +135,8 @@ def await_own_entries(home: Path) -> list[str]:
 
     workspace = open_workspace(home)
     await_own_node(workspace)
-    lines, entry_id = [], newest_accepted(workspace.database_path)
+    lines = []
+    entry_id = newest_accepted(workspace.database_path)
     target = workspace.target()
     if entry_id is not None and not await_published(target.url, target.node, entry_id):
         lines.append(

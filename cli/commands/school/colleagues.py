@@ -100,7 +100,8 @@ def colleagues_command(
 
 
 def _show_colleagues(session: Session, taken: int) -> None:
-    known, key = read_colleagues(session.store), session.signer.public_key.hex()
+    known = read_colleagues(session.store)
+    key = session.signer.public_key.hex()
     stage = known.stage(session.now().date())
     code = known.own_code.code if known.own_code and stage == "waiting" else None
     listed = [

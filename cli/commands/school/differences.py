@@ -31,7 +31,8 @@ def _table_of(differences: Sequence[Difference]) -> Table:
 
 def correct_and_report(session: Session, differences: Sequence[Difference], options: SigningOptions) -> None:
     """Correct all differences after a confirmation, and end the command. No new record is signed."""
-    count, table = len(differences), _table_of(differences)
+    count = len(differences)
+    table = _table_of(differences)
     rest = say("--correct signs only corrections. For all other rows, type the command again without it.")
     if options.dry_run or not differences:
         shown: Part = (

@@ -66,7 +66,8 @@ def run_and_report(
     session: Session, source: FeedSource, options: ImportOptions, confirmed: int | None
 ) -> None:
     """Run an automatic import (a feed), print the report, and end the command."""
-    source, dry_run = replace(source, form=parse_answers(session, options.assignments, ())), options.dry_run
+    source = replace(source, form=parse_answers(session, options.assignments, ()))
+    dry_run = options.dry_run
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]
     code = output.REFUSED if run.is_held else output.INCOMPLETE if run.cases else output.DONE

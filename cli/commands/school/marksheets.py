@@ -83,7 +83,8 @@ def save_command(
     target: Path,
 ) -> None:
     """Save a workbook for each class and subject, in which a teacher fills in the final marks."""
-    view, this_year = WorkspaceView(session.workspace, session.store), school_year(session.now().date())
+    view = WorkspaceView(session.workspace, session.store)
+    this_year = school_year(session.now().date())
     properties = view.record_schema.kinds[MARKS].schema["properties"]
     _check_among("--year", year, [this_year, year_before(this_year)])
     _check_among("--term", term, properties["term"]["enum"])

@@ -151,7 +151,8 @@ def _try_to_send(
             refused = _refused_entries(session.outbox)
     except Busy as error:
         return _SendAttempt(stopped=error, is_temporary=True, has_begun=False)
-    delivery, renewal = result.delivery, result.renewal
+    delivery = result.delivery
+    renewal = result.renewal
     return _SendAttempt(
         entries=(*(outcome.signed for outcome in delivery.outcomes), *waiting),
         outcomes=delivery.outcomes,
@@ -182,7 +183,8 @@ def _requeue_refused(outbox: Outbox, named: Sequence[str]) -> None:
 
 
 def _show_attempts(tries: Sequence[_SendAttempt]) -> None:
-    outcomes, last = tuple(outcome for tried in tries for outcome in tried.outcomes), tries[-1]
+    outcomes = tuple(outcome for tried in tries for outcome in tried.outcomes)
+    last = tries[-1]
     if last.stopped and not last.has_begun:
         raise last.stopped
     entries = {entry.entry_id: entry for tried in tries for entry in tried.entries}
@@ -277,7 +279,8 @@ def list_command(session: Session) -> None:
 def discard_command(session: Session, entry: str, yes: bool) -> None:
     """Discard a signed ENTRY that the node has not accepted. The command asks for confirmation."""
     stored, record = session.outbox.find(entry)
-    name, records = stored.entry_id.hex(), count_by_kind(signed.kind for signed in stored.records)
+    name = stored.entry_id.hex()
+    records = count_by_kind(signed.kind for signed in stored.records)
     if record is not None:
         raise Usage(
             "{record} is a record, not an entry: specify its entry, {entry}", record=entry, entry=name[:16]

@@ -44,7 +44,8 @@ def save_receipt(
     if url is None or ledger_id is None:
         workspace = open_workspace(home)
         node = None if url else workspace.target().node
-        url, ledger_id = url or workspace.target().url, ledger_id or workspace.ledger_id
+        url = url or workspace.target().url
+        ledger_id = ledger_id or workspace.ledger_id
     entry_id = _entry_id(entry, home)
     end = time.monotonic() + timeout_s
     with HttpClient(url, node=node) as client:

@@ -57,13 +57,15 @@ def change_value(session: Session, later: LaterChange | None) -> dict[str, Any] 
     """Return a record's later change for ``--json``."""
     if later is None:
         return None
-    name, state = later.record.hash.hex(), "accepted" if later.is_sent else "waiting"
+    name = later.record.hash.hex()
+    state = "accepted" if later.is_sent else "waiting"
     return {"what": later.what, "record": name, "pupil": _right_pupil(session, later), "state": state}
 
 
 def change_text(session: Session, later: LaterChange) -> str:
     """Return a record's later change in words."""
-    name, reason = later.record.hash.hex(), later.record.fields.get("reason_code", "")
+    name = later.record.hash.hex()
+    reason = later.record.fields.get("reason_code", "")
     pupil = _right_pupil(session, later) or say("not in the class register")
     texts = {
         "corrected": say("corrected by record {record}", name),
@@ -108,7 +110,8 @@ def earlier_lines(stored: OutboxEntry) -> list[str]:
 
 def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) -> str:
     """Return the line about a replaced receipt: from before a repair of the log, or evidence of a fork."""
-    index, size = earlier["index"], earlier["checkpoint_size"]
+    index = earlier["index"]
+    size = earlier["checkpoint_size"]
     if is_other_era:
         return say(
             "before    index {index} of {origin}; a repair moved the entry to a new era of the log. For the "

@@ -27,7 +27,8 @@ def sign_returned(session: Session, files: Sequence[ImportedFile], options: Sign
     if options.correct:
         correct_and_report(session, preview.differences, options)
         return
-    plan, parts = preview.plan, [*_parts_of(preview)]
+    plan = preview.plan
+    parts = [*_parts_of(preview)]
     problems = [*preview.refused, *plan.problems]
     value = {"records": len(plan.drafts), "left_out": [cell_problem(problem) for problem in problems]}
     errors = (RowsLeftOut(problems),) if problems else ()

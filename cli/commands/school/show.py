@@ -64,7 +64,8 @@ from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.public_log import ask_agency, read_log
 from pledger.workspace.sync.session import Session
 
-LAST_DEFAULT, LAST_MAX = 30, 100_000
+LAST_DEFAULT = 30
+LAST_MAX = 100_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -242,7 +243,8 @@ def _save_proof(session: Session, name: str, path: Path, *, for_family: bool) ->
                 path=path,
             )
         )
-    ledger_id, url = session.workspace.settings.ledger_id, session.workspace.settings.url
+    ledger_id = session.workspace.settings.ledger_id
+    url = session.workspace.settings.url
     output.show(
         {
             "file": str(path),
@@ -370,7 +372,8 @@ def _connect(place: str | None, ledger_id: bytes | None, home: Path) -> Iterator
     if place is None or ledger_id is None:
         target: Target = open_workspace(home).target()
         node = None if place else target.node
-        place, ledger_id = place or target.url, ledger_id or target.ledger_id
+        place = place or target.url
+        ledger_id = ledger_id or target.ledger_id
     with open_source(place, node) as source:
         yield source, ledger_id
 
@@ -407,7 +410,8 @@ def _find(
 
 
 def _entry_line(stored: OutboxEntry) -> str:
-    state, reason = say_word("state", stored.word), translated(stored.reason)
+    state = say_word("state", stored.word)
+    reason = translated(stored.reason)
     return say(
         "entry     {entry}, {state} {reason}", entry=stored.entry_id.hex(), state=state, reason=reason
     ).rstrip()

@@ -60,7 +60,9 @@ class DemoRun:
         with open_to_append(self.directory / "commands.txt") as stream:
             stream.write(f"pledger {typed}\n".encode())
         program = click.get_current_context().find_root().command
-        printed, remarks, exit_code = io.StringIO(), io.StringIO(), None
+        printed = io.StringIO()
+        remarks = io.StringIO()
+        exit_code = None
         with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(remarks):
             try:
                 program.main([*shlex.split(typed), "--json"], prog_name="pledger")

@@ -58,7 +58,8 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
     """Create an agency or resume an earlier attempt, ask for admission, then open the log."""
     directory = options.directory
     if setup.is_begun(directory):
-        ledger, made = _resume(invitation, options), None
+        ledger = _resume(invitation, options)
+        made = None
     elif invitation is None:
         raise Usage("specify the invitation. Any agency of the ledger can print it with pledger invite")
     else:
@@ -66,7 +67,8 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
         plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
         made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
         output.remark(*key_lines(directory, [str(plan.root_key_file)]))
-    config, unfinished = load_config(directory), setup.read_unfinished(directory)
+    config = load_config(directory)
+    unfinished = setup.read_unfinished(directory)
     assert unfinished is not None
     key_file = admission.root_key_file or Path(unfinished.root_key_file)
     unlock = cache(lambda: made or unlock_root_key(key_file, options.root_passphrase_file))
@@ -146,7 +148,8 @@ def _wait_for_votes(config: Config, ledger: InvitedLedger, unlock: Callable[[], 
             time.sleep(LOOK_S)
             with suppress(Unreachable, ProblemAnswer):
                 ledger = joining.fetch_ledger(ledger.invitation, ledger)
-                before, code = code, joining.ask_to_join(config, ledger, unlock, now().date())
+                before = code
+                code = joining.ask_to_join(config, ledger, unlock, now().date())
                 if before not in (None, code):
                     output.remark(*_request_lines(code, ledger.rosters[-1]))
     except KeyboardInterrupt:

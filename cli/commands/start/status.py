@@ -84,7 +84,8 @@ def _show(found: dict[str, _Found]) -> None:
     """Print each section under its heading, no line twice; then the agencies once for each node."""
     is_healthy = not any(section.needs_attention for _, section, _ in found.values())
     value: dict[str, Any] = {"healthy": is_healthy, "workspace": None, "agency": None}
-    parts, nodes = list[Part](), dict[tuple[str, str], NodeStatus]()
+    parts = list[Part]()
+    nodes = dict[tuple[str, str], NodeStatus]()
     for name, (heading, section, node) in found.items():
         value[name] = section.value | {"agencies": node and agencies_of(node)}
         lines = [f"  {line}" for line in section.lines]
@@ -116,7 +117,8 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
         outbox = _outbox_section(workspace)
         url = workspace.target().url
     except LedgerError as error:
-        problem, advice = output.text_of(error), output.judge_error(error)[1]
+        problem = output.text_of(error)
+        advice = output.judge_error(error)[1]
         lines = [say("The workspace cannot be used: {problem}", problem), *filter(None, [advice])]
         return Section(value={"problem": problem}, lines=lines, needs_attention=True), None
     settings = workspace.settings
@@ -130,7 +132,8 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
         node_status = _fetch_own_status(workspace)
         node = node_section(url, node_status)
     except LedgerError as error:
-        problem, node_status = output.text_of(error), None
+        problem = output.text_of(error)
+        node_status = None
         node = Section(
             value={"url": url, "is_recording": False, "node_problem": problem},
             lines=[say("The node cannot be reached: {problem}", problem)],
@@ -151,7 +154,8 @@ def _outbox_section(workspace: WorkspaceFolder) -> Section:
     """Count the waiting, refused and uncertified entries. A ledger with one agency needs no cosignatures."""
     has_witnesses = len(workspace.rosters()[-1].agencies) > 1
     stages = count_stages(workspace.database_path)
-    waiting, refused = stages["waiting"], stages["refused"]
+    waiting = stages["waiting"]
+    refused = stages["refused"]
     uncertified = stages["accepted"] if has_witnesses else 0
     lines = [
         (waiting, say("Entries waiting to be sent: {entries}. Type: pledger outbox send", waiting)),

@@ -121,7 +121,9 @@ def _describe(error: LedgerError) -> ErrorMessage:
 
 
 def _page(office: Office, *, lines: Sequence[str] = (), error: ErrorMessage | None = None) -> Page:
-    workspace, signer, last = office.workspace, office.signer, tuple[str, ...]()
+    workspace = office.workspace
+    signer = office.signer
+    last = tuple[str, ...]()
     if workspace and signer:
         with suppress(DamagedWorkspace):  # this page must work, so that the user can restore
             last = LAST_BACKUP.read(SealedStore(workspace.database_path, signer))

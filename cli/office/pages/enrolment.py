@@ -121,7 +121,8 @@ def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
 
     None without a notice, or without a valid day on which the family was shown the notice.
     """
-    known, file = last_notice(office.view()), request.files.get("notice")
+    known = last_notice(office.view())
+    file = request.files.get("notice")
     text_hash = file.sha256 if file else known[0] if known else b""
     with suppress(ValueError):
         shown_on = datetime.date.fromisoformat(request.text("shown_on"))
@@ -188,7 +189,8 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask for the other number of a child who was enrolled twice, then show the record that links both
     numbers for signing.
     """
-    view, title = office.view(), say("Enrolled twice")
+    view = office.view()
+    title = say("Enrolled twice")
     other = pupil_at(view, request.text("other"))
     if other is None:
         return pupil_page("twice.html", pupil, title=title, classes=other_pupils(view, pupil))
@@ -202,7 +204,8 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 def change_stays(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Show a returning pupil's earlier enrolments, or link or unlink the chosen enrolment."""
     view = office.view()
-    earlier, wrong = pupil_at(view, request.text("earlier")), pupil_at(view, request.text("separate"))
+    earlier = pupil_at(view, request.text("earlier"))
+    wrong = pupil_at(view, request.text("separate"))
     if earlier is not None:
         session = yield say("Attended before")
         join_stays(session, earlier, pupil)
@@ -224,7 +227,8 @@ def change_stays(office: Office, request: PageRequest, pupil: Pupil) -> Job:
 @routes.form("pupils/{pupil}/name", pupil_in)
 def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Give a pupil another name, second number or class. Only a new class needs a signature."""
-    name, to_class = clean(request.text("name")), request.text("to")
+    name = clean(request.text("name"))
+    to_class = request.text("to")
     if not name:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
         title = say("Change class, name or number")

@@ -117,7 +117,9 @@ def _target_record(fields: Mapping[str, Any]) -> bytes:
 @routes.form("pupils/{pupil}/paper/{wish}", pupil_in, task="act_for_family")
 def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Show the form for a family's paper request, such as an erasure. Once filled in, confirm and send it."""
-    view, name, scan = office.view(), request.text("wish"), request.files.get("form")
+    view = office.view()
+    name = request.text("wish")
+    scan = request.files.get("form")
     if name not in _TITLES:
         return NOTHING
     title = translated(_TITLES[name])
@@ -181,7 +183,8 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
 
 
 def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
-    view, today = office.view(), office.today
+    view = office.view()
+    today = office.today
     return pupil_page(
         "wish.html",
         pupil,
@@ -216,7 +219,8 @@ def _arguments(
             return {"kinds": kinds, "period": request.text("period")}
         case "allow":
             until = datetime.date.fromisoformat(request.text("until"))
-            recipient, purpose = request.text("recipient"), request.text("purpose")
+            recipient = request.text("recipient")
+            purpose = request.text("purpose")
             return consent_arguments(
                 session, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until)
             )
@@ -240,7 +244,8 @@ def _arguments(
 @routes.post("pupils/{pupil}/end", pupil_in, task="act_for_family")
 def end_slip(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """End a family's access by a slip, because the slip was lost or a court has excluded its holder."""
-    known, reason = office.kept(request.text("asked"), FamilyRequests), request.text("reason")
+    known = office.kept(request.text("asked"), FamilyRequests)
+    reason = request.text("reason")
     slips = known.slips if known else ()
     slip = next((slip for slip in slips if in_address(slip["record"]) == request.text("slip")), None)
     own = path_of(pupil)

@@ -85,7 +85,8 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
     """Return the texts for an automatically imported row that needs a decision; None if the journal has
     dropped a record that this computer lacks or hides.
     """
-    pupil, held = view.register.with_pupil(case.pseudonym), view.history.find(case.pseudonym, case.record)
+    pupil = view.register.with_pupil(case.pseudonym)
+    held = view.history.find(case.pseudonym, case.record)
     record = held.record if held else None
     if case.reason == "missing":
         if record is None:
@@ -132,7 +133,8 @@ def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
 @routes.get("journal")
 def show_cases(office: Office, _: PageRequest) -> Answer:
     """Show the automatically imported rows that need a decision, grouped by reason, with checkboxes."""
-    view, groups = office.view(), []
+    view = office.view()
+    groups = []
     cases = sorted(open_cases(view.store), key=lambda listed: listed.case.pseudonym)
     for reason, (heading, button) in _GROUPS.items():
         of_reason = [listed for listed in cases if listed.case.reason == reason]

@@ -67,7 +67,8 @@ def decide(office: Office, request: PageRequest) -> Job:
     if not names:
         raise Usage("tick at least one child")
     if choice == "ask":
-        view, wanted = office.view(), set(names)
+        view = office.view()
+        wanted = set(names)
         cases = _shown(view, (case for case in view.cases if case.name in wanted))
         return page("hidden.html", cases=cases, is_asked=True)
     session = yield say("Hidden records")

@@ -126,7 +126,9 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
 
     Once the clerk has confirmed seeing the original document, show the record for signing.
     """
-    kind, typed, path = request.text("kind"), typed_in(request), _path_in(request)
+    kind = request.text("kind")
+    typed = typed_in(request)
+    path = _path_in(request)
     if kind not in _offered_kinds(office) or received.pupil is None:
         return _review_page(office, request, received, received.kind, received.typed)
     form = partial(_review_page, office, request, received, kind, typed)
@@ -162,9 +164,12 @@ def _review_page(
     *,
     is_unseen: bool = False,
 ) -> Page:
-    view, fields, alike = office.view(), [], []
+    view = office.view()
+    fields = []
+    alike = []
     if kind:
-        earlier, without = view.recent(kind), (*SCHOOL_FIELDS, scans.FIELD)
+        earlier = view.recent(kind)
+        without = (*SCHOOL_FIELDS, scans.FIELD)
         fields = fields_of(view.record_schema.kinds[kind], earlier, office.today, view.lists, without)
         alike = [
             pupil

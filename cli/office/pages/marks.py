@@ -95,9 +95,12 @@ def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) 
     """Return a class's recorded and typed marks in the form's subject and term; None without a subject, a
     valid term or pupils.
     """
-    view, term, named = office.view(), request.text("term"), clean(request.text("subject"))
+    view = office.view()
+    term = request.text("term")
+    named = clean(request.text("subject"))
     book, end = chosen_book(office, request)
-    marks, subject = book.of_class(school_class, end), view.lists.subject(named) or named
+    marks = book.of_class(school_class, end)
+    subject = view.lists.subject(named) or named
     if marks is None or not subject or term not in book.terms:
         return None
     pupils = [row.pupil for row in marks.pupils if not row.left]
@@ -179,7 +182,8 @@ def _corrections(
     """Return the corrections for changed cells that have a mark, and the errors by pseudonym."""
     cells = [(cell, cell.recorded) for cell in changed if cell.recorded]
     corrector = Corrector(session)
-    corrections, faults = list[tuple[Pupil, Correction]](), dict[bytes, str]()
+    corrections = list[tuple[Pupil, Correction]]()
+    faults = dict[bytes, str]()
     for cell, old in cells:
         if not cell.typed:
             faults[cell.pupil.pseudonym] = say("To withdraw a mark, click it in the table on the class page.")
@@ -236,10 +240,12 @@ def choose_kind(office: Office, request: PageRequest) -> Answer:
 @routes.form("achievement/{class}/{kind}", fills_form=True)
 def add_achievement(office: Office, request: PageRequest) -> Job:
     """Show the form for an achievement, with a tick for each pupil. If filled in, propose the records."""
-    view, kind = office.view(), request.text("kind")
+    view = office.view()
+    kind = request.text("kind")
     if kind not in achievement_kinds(view):
         return NOT_OFFERED if kind in view.record_schema.kinds else NOTHING
-    ticked, typed = set(request.texts("chosen")), typed_in(request)
+    ticked = set(request.texts("chosen"))
+    typed = typed_in(request)
     pupils = in_order(
         pupil for pupil in view.register.pupils.values() if in_address(pupil.pseudonym) in ticked
     )
@@ -260,7 +266,9 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
 def _achievement_page(
     office: Office, request: PageRequest, ticked: set[str], problems: Sequence[tuple[Pupil, CellProblem]]
 ) -> Page:
-    view, kind, typed = office.view(), request.text("kind"), typed_in(request)
+    view = office.view()
+    kind = request.text("kind")
+    typed = typed_in(request)
     fields = fields_of(view.record_schema.kinds[kind], view.recent(kind), office.today, view.lists)
     names = {field.name for field in fields}
     of_fields = [problem for _, problem in problems if problem.column in names]

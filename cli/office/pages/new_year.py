@@ -159,7 +159,8 @@ def _typed_draft(request: PageRequest, register: Register, draft: YearDraft) -> 
                 own = _typed_step(request, address, step)
                 has_own_way = own.class_name or own.typed_level or own.exit_type
                 steps[pupil.pseudonym] = own if has_own_way else usual._replace(day=own.day or usual.day)
-    unlisted, answer = _unlisted(register.pupils.values(), draft), request.text("unlisted")
+    unlisted = _unlisted(register.pupils.values(), draft)
+    answer = request.text("unlisted")
     if answer not in ("", STAY):
         unchanged = (
             pupil for pupil in unlisted if steps.get(pupil.pseudonym) == draft.steps.get(pupil.pseudonym)
@@ -184,7 +185,8 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
     If the row has both a next class and a reason for leaving, the field that the user changed wins. A
     kindergarten's form has one year of study for all rows.
     """
-    class_name, exit_type = clean(request.text(f"to-{address}")), request.text(f"exit-{address}")
+    class_name = clean(request.text(f"to-{address}"))
+    exit_type = request.text(f"exit-{address}")
     own_day = request.text(f"day-{address}")
     is_leaving = bool(exit_type) and not (class_name and shown.exit_type)
     if own_day == shown.day and is_leaving != bool(shown.exit_type):
@@ -230,7 +232,8 @@ def _propose_steps(
         for pupil, step in _with_steps(session.register, year)
         if bool(step.exit_type) == are_leaving and year.day_of(pupil) <= office.today.isoformat()
     ]
-    drafts, faults = list[Draft](), list[str]()
+    drafts = list[Draft]()
+    faults = list[str]()
     writer = session.writer()
     for pupil, step in pairs:
         if fault := year.order_fault(pupil):

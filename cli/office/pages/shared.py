@@ -20,7 +20,8 @@ def show_shared(office: Office, request: PageRequest) -> Job:
 
     Then fetch and show the shared records without storing them.
     """
-    number, agency = request.text("digits"), request.text("agency")
+    number = request.text("digits")
+    agency = request.text("agency")
     if not (number and agency):
         return _number_form(office, request)
     session = yield say("Contacting the server")

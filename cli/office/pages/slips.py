@@ -70,11 +70,13 @@ def make_for_class(office: Office, request: PageRequest, school_class: SchoolCla
 @routes.form("pupils/{pupil}/slip", pupil_in, task="act_for_family")
 def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     """Ask why a pupil's family needs an access slip. Then end the old slip, make a new slip, or both."""
-    said, own = request.text("happened"), path_of(pupil)
+    said = request.text("happened")
+    own = path_of(pupil)
     if said not in ("first", *SORTS, *ENDED):
         return _ask_what_happened(pupil)
     session = yield say("Making slips")
-    sort, stopped = "" if said == "first" else said, list[str]()
+    sort = "" if said == "first" else said
+    stopped = list[str]()
     if said in ENDED:
         slips = [slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"]]
         is_clear = len(slips) == 1 and slips[0]["holder"] == "guardian"
@@ -210,7 +212,8 @@ def _confirmation_page(
 
     ``is_other`` means the wrong scan was chosen.
     """
-    pupil, waiting = pupil_of(session, found), office.keep(found)
+    pupil = pupil_of(session, found)
+    waiting = office.keep(found)
     rows = rows_about(office.view(), pupil)
     disputed = [line for signed, _, line in rows if signed.record.hash.hex() == found.disputed]
     return page(
@@ -228,7 +231,8 @@ def confirm(office: Office, request: PageRequest, found: UnconfirmedRequest) -> 
     session = yield say("Confirming")
     if found.scan is not None and (scan is None or scan.sha256 != found.scan):
         return _confirmation_page(office, session, found, is_other=True)
-    pupil, made = pupil_of(session, found), countersign(session, found)
+    pupil = pupil_of(session, found)
+    made = countersign(session, found)
     if found.scan is None:
         return GoTo("classes", Message(say("Confirmed.")))
     sheet = wish_sheet(session, pupil, [found.wish], made)

@@ -22,7 +22,8 @@ def ask_about_subject(office: Office, request: PageRequest, action: str, field: 
 
     The form field ``field`` has one subject per line. Each answer submits the form to ``action`` again.
     """
-    lists, lines = office.view().lists, [*filter(None, map(clean, request.text(field).splitlines()))]
+    lists = office.view().lists
+    lines = [*filter(None, map(clean, request.text(field).splitlines()))]
     unconfirmed = (line for line in lines if line not in request.texts(CONFIRMED))
     subject = next(filter(lists.is_new_subject, unconfirmed), "")
     if not subject:

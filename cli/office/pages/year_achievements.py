@@ -16,7 +16,8 @@ routes = Routes()
 @routes.get("achievements/{year}")
 def show_year(office: Office, request: PageRequest) -> Answer:
     """Show the counts of achievements for the school year in the URL, or for the current year."""
-    view, year = office.view(), request.text("year").replace("-", "/") or office.school_year
+    view = office.view()
+    year = request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
     # An achievement may be as old as the pupil's first year at any school.
     starts = (int(first.year[:4]) - max(first.level - 1, 0) for first in enrolments if first and first.day)

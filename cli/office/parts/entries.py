@@ -94,7 +94,8 @@ def _topic_of(view: WorkspaceView, record: Record) -> str:
     if record.supersedes and is_withdrawal(record.fields):
         withdrawn = view.history.find(record.pseudonym, record.supersedes)
         return _topic_of(view, withdrawn.record) if withdrawn else ""
-    fields, pupil = record.fields, view.register.with_pupil(record.pseudonym)
+    fields = record.fields
+    pupil = view.register.with_pupil(record.pseudonym)
     if record.kind != "subject_result" or pupil is None:
         return str(fields.get("title", ""))
     class_name = view.class_in(pupil, fields["school_year"], fields["term"])
@@ -105,7 +106,8 @@ def _lists_of(view: WorkspaceView, entries: Iterable[IndexedEntry]) -> list[Sign
     """Join the entries that were signed together into lists, the newest first."""
     together = dict[tuple[int, bytes, str, str, str], list[IndexedEntry]]()
     for entry in entries:
-        summary, reason = entry.summary, view.reasons.get(entry.entry_id, "")
+        summary = entry.summary
+        reason = view.reasons.get(entry.entry_id, "")
         title = _title(summary, view.register) if view.shown_in(entry) else say("Records that were erased")
         together.setdefault((summary.created_ms, summary.author, title, entry.state, reason), []).append(
             entry
@@ -174,7 +176,8 @@ def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongReco
     """Yield source row, pupil and reason for each record that the node refused in an entry, except
     repetitions.
     """
-    problem, stored = outcome.problem, outcome.stored or outcome.signed
+    problem = outcome.problem
+    stored = outcome.stored or outcome.signed
     assert problem is not None
     pseudonyms = {record.hash: record.pseudonym for record in stored.records}
     for violation in problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),):

@@ -95,7 +95,8 @@ class CellVerdicts:
 
 def cells_of(preview: Preview) -> CellVerdicts:
     """Return the verdict on each cell: to be signed, in the ledger already, or wrong."""
-    plan, wrong = preview.plan, dict[tuple[str, str], list[str]]()
+    plan = preview.plan
+    wrong = dict[tuple[str, str], list[str]]()
     if plan is None:
         return CellVerdicts()
     for problem in plan.problems:
@@ -121,9 +122,12 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
     Unless ``shows_all``, a long table keeps only its first rows and the rows that have an error, a question
     or a checkbox.
     """
-    cells, tables = cells_of(preview), list[SheetTable]()
+    cells = cells_of(preview)
+    tables = list[SheetTable]()
     for table in preview.reading.tables:
-        layout, shown, plain_rows = table.layout, list[SheetRow](), 0
+        layout = table.layout
+        shown = list[SheetRow]()
+        plain_rows = 0
         questions = {row: unsure.why for unsure in table.unsure for row in unsure.rows}
         for row in layout.grid.rows:
             records = [(record.file, record.cell) for record in table.records.get(row, ())]
@@ -169,7 +173,9 @@ def _sheet_row(
     child: ListedChild | None,
 ) -> SheetRow:
     """Build a row of the preview: the cells with their verdicts, and the row's outcome."""
-    layout, grid, why = table.layout, table.layout.grid, table.left_out.get(row, "")
+    layout = table.layout
+    grid = table.layout.grid
+    why = table.left_out.get(row, "")
     sort = _ROW_SORTS.get(why, "out")
     if sort == "title":
         shown = [SheetCell(text=" · ".join(grid.texts(row)), sort="says", span=len(layout.columns))]
@@ -197,8 +203,10 @@ def _sheet_row(
 
 def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdicts) -> SheetCell:
     grid = table.layout.grid
-    text, where = grid.sheet.rows[row].get(column.place, ""), (grid.file, grid.place_of(row, column.place)[1])
-    sort, draft = _sort_of(column), cells.taken.get(where)
+    text = grid.sheet.rows[row].get(column.place, "")
+    where = (grid.file, grid.place_of(row, column.place)[1])
+    sort = _sort_of(column)
+    draft = cells.taken.get(where)
     if where in cells.wrong:
         about = f"{grid.key}!{where[1]}" if column.meaning == VALUE else ""
         return SheetCell(text=text, sort="bad", notes=cells.wrong[where], about=about)

@@ -17,7 +17,8 @@ from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.sync.school_name import REGISTRATION
 from pledger.workspace.sync.session import Session
 
-FOR_PARENTS, FOR_PUPIL = Sentence("For the parents"), Sentence("For the pupil in person")
+FOR_PARENTS = Sentence("For the parents")
+FOR_PUPIL = Sentence("For the pupil in person")
 LETTER = (
     Sentence("Your child's marks and awards: see for yourself"),
     Sentence(

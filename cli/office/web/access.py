@@ -67,7 +67,8 @@ class AccessGuard:
         """Generate the secret URL prefix and the cookie. The login key will be written to ``home``."""
         self._path = home / FILE
         self.port = 0
-        self.folder, self.cookie = secrets.token_urlsafe(18), secrets.token_urlsafe(32)
+        self.folder = secrets.token_urlsafe(18)
+        self.cookie = secrets.token_urlsafe(32)
         self._key = ""
         self.forms: dict[str, ShownForm] = {}
         """The forms that were shown, by their random token."""
@@ -147,7 +148,8 @@ def lock_single_instance(home: Path) -> Iterator[str]:
     """
     with disk_errors(home):
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
-    file, end = home / FILE, time.monotonic() + START_TIMEOUT_S
+    file = home / FILE
+    end = time.monotonic() + START_TIMEOUT_S
     while True:
         with open_to_append(home / LOCK) as stream, system.held(stream) as is_first:
             if is_first:

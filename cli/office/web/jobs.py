@@ -60,7 +60,9 @@ class Work:
         """Yield a function that updates the progress bar."""
 
         def step(label: str, done: int, total: int) -> None:
-            self.label, self.done, self.total = label, done, total
+            self.label = label
+            self.done = done
+            self.total = total
 
         yield step
 

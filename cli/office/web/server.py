@@ -82,7 +82,9 @@ class Server:
 
     def __init__(self, office: Office, routes: Sequence[Route]) -> None:
         """Register the routes. The server accepts connections after `start`."""
-        self.office, self.guard, self.sender = office, AccessGuard(office.home), OutboxSender(office)
+        self.office = office
+        self.guard = AccessGuard(office.home)
+        self.sender = OutboxSender(office)
         self._pages = ThreadPoolExecutor(1, "pages")
         self._application = web.Application(middlewares=[self._guard], client_max_size=FORM_BYTES_MAX)
         self._application.router.add_get("/open", self._log_in)
@@ -232,7 +234,8 @@ class Server:
         office = self.office
         digest = hash((str(request.fields), str(request.files), route.is_free and office.lock_count))
         if form.said != digest:
-            form.said, form.answer = digest, None
+            form.said = digest
+            form.answer = None
         may_run = not only_keep and self._is_form_valid(route, form)
         path = form.action if route.fills_form else form.page.partition("?")[0]
         filled = filled_form(request, path, form.action, keeps_scan=may_run and route.fills_form)
@@ -266,7 +269,8 @@ class Server:
     ) -> Answer:
         """Call the route's page function, or return the set-up or passphrase page if that must come first."""
         office = self.office
-        lock_count, first = office.lock_count, office.first_step
+        lock_count = office.lock_count
+        first = office.first_step
         if not route.is_free:
             if first == "first":
                 return GoTo(first)
@@ -276,7 +280,8 @@ class Server:
                 return GoTo(first)
         if route.is_quick:
             return route.run(office, request)
-        context, loop = contextvars.copy_context(), asyncio.get_running_loop()
+        context = contextvars.copy_context()
+        loop = asyncio.get_running_loop()
         context.run(FILLED.set, filled)
         answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route, office, request)
         is_late = not route.is_free and office.lock_count != lock_count  # locked while the page was made
@@ -363,11 +368,13 @@ async def _read_form(request: web.Request, bytes_max: int) -> PageRequest:
     async for part in await request.multipart():
         part = cast(BodyPartReader, part)
         about = dict(_ABOUT_PART.findall(part.headers["Content-Disposition"]))
-        name, file = about["name"], about.get("filename")
+        name = about["name"]
+        file = about.get("filename")
         if file is None:
             fields.setdefault(name, []).append(await part.text())
             continue
-        data, digest = bytearray(), sha256()
+        data = bytearray()
+        digest = sha256()
         while piece := await part.read_chunk(1 << 16):
             digest.update(piece)
             data += piece if len(data) <= bytes_max else b""

@@ -29,14 +29,16 @@ class ErasedEntries:
         self, journal: ErasureJournal, leaves_of: Callable[[Set[bytes]], Mapping[bytes, Leaf | None]]
     ) -> None:
         """Read the new lines of the journal. ``leaves_of`` finds the entries of records."""
-        end, size = self._end, journal.size
+        end = self._end
+        size = journal.size
         if (
             end is None
             or journal.position_at(end.position) != end
             or size - end.position > NEW_BYTES_MAX
             or size - self.start > KEPT_BYTES_MAX
         ):
-            self.start, self._by_author = max(0, size - NEW_BYTES_MAX), {}
+            self.start = max(0, size - NEW_BYTES_MAX)
+            self._by_author = {}
             end = self._end = journal.position_at(self.start)
         if end.position < size:
             erased = journal.since(end)

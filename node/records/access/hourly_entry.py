@@ -151,7 +151,8 @@ class HourlyEntries:
 
     def _judge(self, rows: Sequence[_Row], now_ms: int) -> Steps[list[_Verdict]]:
         """Validate an entry's rows, pupil by pupil. The results are current only until the caller yields."""
-        of_pupil, verdicts = dict[bytes, list[_Row]](), dict[bytes, _Verdict]()
+        of_pupil = dict[bytes, list[_Row]]()
+        verdicts = dict[bytes, _Verdict]()
         for number, record in rows:
             of_pupil.setdefault(record.pseudonym, []).append((number, record))
         for _ in range(ROUNDS_MAX):
@@ -195,7 +196,8 @@ class HourlyEntries:
 
         If there are no such rows, the entry contains only padding.
         """
-        journal, sequencer = self.access.journal, self.access.sequencer
+        journal = self.access.journal
+        sequencer = self.access.sequencer
         rows = dict(row for verdict in verdicts for row in verdict.rows)
         summaries = {tag: row for verdict in verdicts for tag, row in verdict.summaries.items()}
         bodies = PrivateBodies(padding_seed=self.access.random(SEED_BYTES), records=tuple(rows.values()))

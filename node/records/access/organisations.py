@@ -52,7 +52,8 @@ class Organisations:
 
     def of_entry(self, entry: LoggedEntry, record: Record) -> Organisation | None:
         """Return the school or issuer that signed a record whose entry is known, as `of_record` does."""
-        leaf, authority = entry.leaf, self.sequencer.state.authority
+        leaf = entry.leaf
+        authority = self.sequencer.state.authority
         if leaf.header.author not in authority.grants:
             return None
         in_force = [

@@ -220,7 +220,8 @@ class RecordAccess:
         """
         if not self._reads_only_own(author):
             return set()
-        scopes, kinds = self.admission().scopes_of(author), self.contents.record_schema.kinds
+        scopes = self.admission().scopes_of(author)
+        kinds = self.contents.record_schema.kinds
         records = [record for record in map(self.held, hashes) if record is not None]
         pseudonyms = {record.pseudonym for record in records}
         own = {name for pseudonym in pseudonyms for name in self.own_in(self.portfolio(pseudonym), author)}
@@ -343,7 +344,8 @@ class RecordAccess:
         """Return the hashes of the records at these schools that are hidden pending erasure, and that the
         author's computer may have copied. This includes records hidden by a resent erasure proof.
         """
-        scopes, hashes = self.admission().scopes_of(author), set[bytes]()
+        scopes = self.admission().scopes_of(author)
+        hashes = set[bytes]()
         erasing = {act.pseudonym for act in self.erasures_asked(marks)}
         for pseudonym in erasing | self.losses.pupils_with_proven(marks):
             portfolio = self.portfolio(pseudonym)
@@ -368,7 +370,8 @@ class RecordAccess:
             if any(is_kept_by(pseudonym, scope.unit) for scope in scopes)
         ]
         names = {DECLINED_ALIAS + pseudonym.hex(): pseudonym for pseudonym in own}
-        admission, record_schema = self.admission(), self.contents.record_schema
+        admission = self.admission()
+        record_schema = self.contents.record_schema
         aliases = (DECLINING_ALIAS + mark_of(scope.unit).hex() for scope in scopes)
         restrictions = (act for alias in aliases for act in self.journal.pending_under(aliases_of, alias))
         changing = {act.pseudonym for act in restrictions}.intersection(own)

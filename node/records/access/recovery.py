@@ -39,7 +39,8 @@ class Recovery:
 
     def latest(self, author: Author, school: str) -> dict[str, Any]:
         """Return the last entry of each key that ever had rights at a school of the author."""
-        scopes, kinds = self._scopes_at(author, school), self.access.contents.record_schema.kinds
+        scopes = self._scopes_at(author, school)
+        kinds = self.access.contents.record_schema.kinds
         unreadable = [kind for kind in kinds.values() if not any(may_read_all(own, kind) for own in scopes)]
         entries = []
         for key in self.access.keys_at([school]) if scopes else ():
@@ -61,7 +62,8 @@ class Recovery:
         On return the access record is safe on disk. If nothing is lacking, nothing is shown, and the family
         gets no access record. Another school's pupil looks the same as a pupil without records.
         """
-        access, pseudonym = self.access, question.pseudonym
+        access = self.access
+        pseudonym = question.pseudonym
         scopes = [
             scope
             for scope in self._scopes_at(author, question.school)
@@ -93,14 +95,16 @@ class Recovery:
 
     def origin(self, author: Author, record_hash: bytes) -> dict[str, Any] | None:
         """Return proof of who signed a record (`RecordOrigin`); None unless the author may hold a copy."""
-        access, record = self.access, self.access.held(record_hash)
+        access = self.access
+        record = self.access.held(record_hash)
         scopes = list(filter(is_person, access.admission().scopes_of(author)))
         if record is None or not may_hold_own(access.contents.record_schema, record, scopes):
             return None
         leaf = access.leaves_of({record_hash}).get(record_hash)
         if leaf is None or record.request is not None:  # the node's hourly entry has records of all schools
             return None
-        entry_id, sequencer = leaf.header.entry_id, access.sequencer
+        entry_id = leaf.header.entry_id
+        sequencer = access.sequencer
         grants = access.grants_at(
             leaf.header.author, {scope.unit for scope in scopes if is_own(scope, record)}
         )

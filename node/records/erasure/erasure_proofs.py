@@ -64,7 +64,8 @@ class ErasureProofs:
     def answer(self, asked: Envelope, author: Author, joined: bytes, hour: int) -> dict[str, Any]:
         """Return the erasure proofs for the pupils whose pseudonyms are concatenated in ``joined``."""
         scopes = self.access.admission().scopes_of(author)
-        proofs, disclosed = list[ErasureProof](), list[Record]()
+        proofs = list[ErasureProof]()
+        disclosed = list[Record]()
         for pseudonym in _pseudonyms_in(joined):
             for reason in self._reasons_for(pseudonym, scopes):
                 records = self._records(reason.records)
@@ -78,7 +79,8 @@ class ErasureProofs:
 
         The answer covers only the author's own school, and the kinds of which the author reads all records.
         """
-        scopes, kinds = self.access.admission().scopes_of(author), self.access.contents.record_schema.kinds
+        scopes = self.access.admission().scopes_of(author)
+        kinds = self.access.contents.record_schema.kinds
         waiting = {
             act.pseudonym for act in self.access.erasures_asked({mark_of(scope.unit) for scope in scopes})
         }
@@ -142,7 +144,8 @@ class ErasureProofs:
     ) -> ErasureProof:
         """Build a proof, with the grants at the pupil's school of all staff who signed a request."""
         requests = [*staff_requests(records), *([parse_envelope(*confirmation)] if confirmation else [])]
-        sequencer, grants = self.access.sequencer, list[tuple[bytes, bytes]]()
+        sequencer = self.access.sequencer
+        grants = list[tuple[bytes, bytes]]()
         for key in sorted({request.key for request in requests}):
             for placed in sequencer.state.authority.grants.get(key, ()):
                 opening = self.access.bodies.scope(placed.grant.scope)

@@ -63,11 +63,13 @@ class RepeatedErasures:
 
     def add_proof(self, proof: ErasureProof) -> None:
         """Store and apply an erasure proof, unless the node already knows everything in it."""
-        held, losses = self._held(proof.pseudonym), self.access.losses
+        held = self._held(proof.pseudonym)
+        losses = self.access.losses
         doomed = self._proven(proof, held)
         if not doomed and all(act.hash in held.known for act in _records(proof) if act.kind == "request"):
             return
-        data, school = codec.dump(proof), self._school_tag(proof.pseudonym)
+        data = codec.dump(proof)
+        school = self._school_tag(proof.pseudonym)
         name = self.access.data_keys.identity_tag(proof.pseudonym, data)
         with self.access.database.transaction():
             self.access.sealed("resent_proof").add((b"", data), name=name, school=school)
@@ -133,7 +135,8 @@ class RepeatedErasures:
 
     def _proven(self, proof: ErasureProof, held: PortfolioRecords) -> set[bytes]:
         """Return the records that, according to this proof, may have been destroyed during a lost period."""
-        state, records = self.access.sequencer.state, _records(proof)
+        state = self.access.sequencer.state
+        records = _records(proof)
         if proof.confirmation is None and not _has_chosen_keys(records, held):
             return set()
         known = Knowledge(
@@ -143,7 +146,9 @@ class RepeatedErasures:
             copies=list(self._copies(held)),
             events=list(_events(held)),
         )
-        rights, doomed, suspended_on = list(self._rights(proof)), set[bytes](), 0
+        rights = list(self._rights(proof))
+        doomed = set[bytes]()
+        suspended_on = 0
         for loss in self.access.losses.all():
             counted = tuple(
                 (record.owner_part, record.shown_part)
@@ -169,7 +174,8 @@ class RepeatedErasures:
         A request that was undone is never in force, whatever the date of the undo: the date does not show
         whether the node had already destroyed the records.
         """
-        asked, has_fact = envelope_of(act), self.access.losses.has_fact
+        asked = envelope_of(act)
+        has_fact = self.access.losses.has_fact
         last = second_of(act) or asked
         is_undone = any(old.id == asked.id and record.hash in held.ended for record, old in held.acts())
         return (

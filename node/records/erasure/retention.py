@@ -51,7 +51,8 @@ class Retention:
 
     def versions(self, day: int) -> list[SeenSchema]:
         """Return each roster's record schema with the day on which it was first seen, or else ``day``."""
-        rosters, seen = self.access.sequencer.state.authority.rosters, self.access.bodies.rosters_seen()
+        rosters = self.access.sequencer.state.authority.rosters
+        seen = self.access.bodies.rosters_seen()
         return [
             SeenSchema(record_schema=roster.record_schema, first_seen_day=seen.get(roster.hash, day))
             for roster in sorted(rosters.values(), key=lambda roster: roster.version)
@@ -83,7 +84,9 @@ class Retention:
         before ``day``. Return the number of checked records.
         """
         start, _ = self.access.bodies.retention(name) or (0, day)
-        leaf_of, doomed, places = cache(self.access.sequencer.leaf_of), list[Record](), list[int]()
+        leaf_of = cache(self.access.sequencer.leaf_of)
+        doomed = list[Record]()
+        places = list[int]()
         for place, record_hash, entry_id in self.access.bodies.records_from(start):
             leaf = leaf_of(entry_id)
             if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
@@ -155,7 +158,8 @@ def _search_names(record_schemas: Iterable[RecordSchema]) -> dict[int, str]:
     terms = dict[str, set[bytes]]()
     kinds_by_months = dict[int, set[str]]()
     for kind in (kind for record_schema in record_schemas for kind in record_schema.kinds.values()):
-        lengths, selector = [kind.retention_months], list[str]()
+        lengths = [kind.retention_months]
+        selector = list[str]()
         if kind.variant is not None:
             lengths.append(kind.variant.kind.retention_months)
             selector = [kind.variant.field, *kind.variant.values]

@@ -135,12 +135,14 @@ class Families:
         The answer shows ``portfolio``, even if other requests change the records between two steps.
         ``log_end`` has the era and size of the log when ``portfolio`` was read.
         """
-        held, pseudonym = portfolio_records(portfolio), key.pseudonym
+        held = portfolio_records(portfolio)
+        pseudonym = key.pseudonym
         secret = _secret_consents(held, key)
         proposals = Proposals(access=self.access, day=hour // _HOURS_A_DAY).view_for_slip(key, portfolio)
         visits = self.access.journal.note_visit(pseudonym, slip_of(key), hour, log_end)
         yield
-        links, day = Links(access=self.access), hour // _HOURS_A_DAY
+        links = Links(access=self.access)
+        day = hour // _HOURS_A_DAY
         of_school = links.list_valid(pseudonym, "", day)
         seen: dict[str, Any] = self._portfolio_view(asked, portfolio, key, secret, hour, visits) | {
             "visits": visits.hours,
@@ -168,7 +170,8 @@ class Families:
 
     def record_for_award(self, key: bytes, name: bytes) -> Record | None:
         """Return the record with the hash ``name`` if this family key may have it signed for a wallet."""
-        child, record = self.child_of(key), self.access.held(name)
+        child = self.child_of(key)
+        record = self.access.held(name)
         if child is None or record is None or record.pseudonym != child:
             return None
         family_key = portfolio_records(self.access.portfolio(child)).keys().get(key)
@@ -210,7 +213,8 @@ class Families:
         if self.access.losses.is_waiting(act.pseudonym):
             return 0  # the other parent's slip may not be back yet
         portfolio = self.access.portfolio(act.pseudonym)
-        held, doomed = portfolio_records(portfolio), list[Record]()
+        held = portfolio_records(portfolio)
+        doomed = list[Record]()
         if act.hash in portfolio.live and is_in_force(act, held):
             today = day_of(day).isoformat()
             days = self._erased_on(portfolio, day_of(day))
@@ -251,7 +255,8 @@ class Families:
         """Make or end a link by which anybody sees some records; return None if that is not allowed."""
         if not may_ask(asked.name, key):
             return None
-        links, slip = Links(access=self.access), slip_of(key)
+        links = Links(access=self.access)
+        slip = slip_of(key)
         match asked.name, dict(asked.arguments):
             case "end_link", {"key": bytes(link), **rest} if not rest:
                 return {} if links.end(link, key.pseudonym, slip) else None
@@ -340,8 +345,10 @@ class Families:
 
         A court may have barred the holder since the backup, so the answer has no record about the child.
         """
-        held, day = portfolio_records(portfolio), hour // _HOURS_A_DAY
-        secret, suspended = _secret_consents(held, key), self._suspended(portfolio)
+        held = portfolio_records(portfolio)
+        day = hour // _HOURS_A_DAY
+        secret = _secret_consents(held, key)
+        suspended = self._suspended(portfolio)
         acts = [
             act for act in held.live.values() if is_consent_or_erasure(act) and may_take_back(act, key, held)
         ]
@@ -376,21 +383,24 @@ class Families:
         ``secret`` has the hashes of the consents whose recipient the holder may not know. ``records`` is an
         iterator, so that the caller can build it in steps.
         """
-        held, record_schema = portfolio_records(portfolio), portfolio.record_schema
+        held = portfolio_records(portfolio)
+        record_schema = portfolio.record_schema
         never_shown = self._never_shown(portfolio)
         kinds = record_schema.kinds.keys() - {ACCESS, KEY_KIND}
         records = [
             record for name, record in held.known.items() if name not in never_shown and record.kind in kinds
         ]
         looks = held.live_of(ACCESS)
-        disputed, unsettled = dict[bytes, Record](), set[bytes]()
+        disputed = dict[bytes, Record]()
+        unsettled = set[bytes]()
         for record, objection in disputes(portfolio):
             disputed[record.hash] = objection
             unsettled.add(objection.hash)
         asked_on = {name: objection.fields["date"] for name, objection in disputed.items()}
         answered = answered_on(held.live.values(), asked_on)
         today = day_of(hour // _HOURS_A_DAY)
-        hidden, suspended = self._erased_on(portfolio, today), self._suspended(portfolio)
+        hidden = self._erased_on(portfolio, today)
+        suspended = self._suspended(portfolio)
         versions = Retention(access=self.access).versions(day_number(today))
         values = RecordValues(self.access, portfolio, records, versions)
         return {
@@ -450,17 +460,16 @@ class Families:
 
     def _reader_about(self, look: Record) -> dict[str, str]:
         """Return the registered name of the reader's school, or of the agency for a reader from elsewhere."""
-        organisations, own = self.access.organisations, self.access.sequencer.origin.agency
+        organisations = self.access.organisations
+        own = self.access.sequencer.origin.agency
         if (agency := look.fields.get("agency", own)) != own:
             return asdict(organisations.of_agency(agency))
         return asdict(organisations.of_unit(look.fields.get("school", "")))
 
     def _share_choices(self) -> dict[str, Any]:
         """Return the agencies that a family can share records with, and the kinds for each purpose."""
-        roster, kinds = (
-            self.access.sequencer.state.authority.roster,
-            self.access.contents.record_schema.kinds,
-        )
+        roster = self.access.sequencer.state.authority.roster
+        kinds = self.access.contents.record_schema.kinds
         outside = {name: _purposes_outside(kind) for name, kind in kinds.items()}
         purposes = {purpose: [name for name in kinds if purpose in outside[name]] for purpose in PURPOSES}
         return {
@@ -478,7 +487,8 @@ def record_of(
     random: Random,
 ) -> Record:
     """Build the record that ``act`` describes; attach the signed ``request`` that asked for it, if given."""
-    kind, old = portfolio.record_schema.kinds[act.kind], portfolio.live.get(act.supersedes or b"")
+    kind = portfolio.record_schema.kinds[act.kind]
+    old = portfolio.live.get(act.supersedes or b"")
     today = day_of(hour // _HOURS_A_DAY)
     return make_record(
         pseudonym=pseudonym,

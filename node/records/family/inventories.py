@@ -69,7 +69,8 @@ class Inventories:
         """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:
-            self._at, self._signed_roots = head, {}
+            self._at = head
+            self._signed_roots = {}
         tag = self._access.data_keys.pseudonym_tag(pseudonym)
         if head == self._first or not self._access.bodies.can_decrypt_all(tag):
             return []
@@ -99,7 +100,8 @@ class Inventories:
         each entry is looked up in its own step, and only those that were not found are looked up again.
         """
         sequencer = self._access.sequencer
-        origin, found = sequencer.origin, set[bytes]()
+        origin = sequencer.origin
+        found = set[bytes]()
         for entry in {entry for _, entry in self._stored(pseudonym)}:
             yield
             if sequencer.find(entry) is not None:
@@ -124,7 +126,8 @@ class Inventories:
         The records of an entry are adjacent.
         """
         for entry_id, pairs in groupby(logged, itemgetter(1)):
-            receipt, hashes = self._access.sequencer.receipt(entry_id), self._hashes(entry_id)
+            receipt = self._access.sequencer.receipt(entry_id)
+            hashes = self._hashes(entry_id)
             for record, _ in pairs:
                 if receipt is None or not is_shown(record):  # a repair may have dropped the entry meanwhile
                     yield [record.hash]

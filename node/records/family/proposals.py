@@ -64,7 +64,8 @@ class Proposals:
     def _add(
         self, asked: Envelope, key: Record, portfolio: Portfolio, own: Sequence[Proposal]
     ) -> dict[str, Any]:
-        sent, desk = codec.typed(Propose, asked.arguments, asked.name), self._desk(key.pseudonym)
+        sent = codec.typed(Propose, asked.arguments, asked.name)
+        desk = self._desk(key.pseudonym)
         if limit := self._limit(key, portfolio, own, desk):
             return {"limit": limit}
         if sent.desk != crypto.sealing_key_of(desk):
@@ -88,7 +89,8 @@ class Proposals:
     def view_for_slip(self, key: Record, portfolio: Portfolio) -> dict[str, Any]:
         """Return data for the family's page: whether the slip may send proposals, and those it has sent."""
         desk = self._desk(key.pseudonym)
-        own, kinds = self._of_slip(key, portfolio), portfolio.record_schema.kinds
+        own = self._of_slip(key, portfolio)
+        kinds = portfolio.record_schema.kinds
         hidden = erased_on(portfolio, day_of(self.day)) if own else {}
         listed = []
         for proposal in sorted(own, key=lambda proposal: -proposal.sent_ms):
@@ -109,7 +111,9 @@ class Proposals:
 
     def _limit(self, key: Record, portfolio: Portfolio, own: Sequence[Proposal], desk: bytes) -> str:
         """Return why a slip cannot propose now; "" if it can."""
-        store, pseudonym, slip = self._store, key.pseudonym, slip_of(key)
+        store = self._store
+        pseudonym = key.pseudonym
+        slip = slip_of(key)
         if closed := _why_closed(portfolio):
             return closed
         if not desk:
@@ -141,7 +145,8 @@ class Proposals:
         mark = mark_of(school)
         if not self._kinds_of(author.key, mark):
             return None
-        waiting, desk = (yield from self._waiting_at(mark)), self._desk(mark)
+        waiting = yield from self._waiting_at(mark)
+        desk = self._desk(mark)
         is_desk = desk == author.key
         return {
             "desk": desk,

@@ -72,7 +72,8 @@ class Shares:
         if consent is None or consent.kind != "consent" or not self.access.can_decrypt_all(consent.pseudonym):
             self.access.count_unknown(hour)
             return None
-        portfolio, day = self.access.portfolio(consent.pseudonym), hour // 24
+        portfolio = self.access.portfolio(consent.pseudonym)
+        day = hour // 24
         purpose = consent.fields["purpose"]
         readers = [Reader(scope=scope, purpose=purpose) for scope in scopes]
 
@@ -104,7 +105,8 @@ class Shares:
         self, portfolio: Portfolio, consent: Record, reader: Reader, records: Sequence[Record]
     ) -> dict[str, Any]:
         """Return the shared records with their authors, and the shared kinds that the reader may not read."""
-        organisations, kinds = self.access.organisations, portfolio.record_schema.kinds
+        organisations = self.access.organisations
+        kinds = portfolio.record_schema.kinds
         right = reader.scope.role, reader.purpose
         return {
             "purpose": reader.purpose,

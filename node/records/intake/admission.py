@@ -255,10 +255,12 @@ class Admission:
         endings: dict[bytes, Record | None] = {}
         ended_of: dict[bytes, dict[bytes | None, Record]] = {}
         for record in records:
-            tag, pupil = pupils.tag(record), pupils[record.pseudonym]
+            tag = pupils.tag(record)
+            pupil = pupils[record.pseudonym]
             is_known = tag in misfiled or pupils.is_held(tag)
             if is_known and record.supersedes is None:
-                ended, identity = None, record_identity(record_schema, record)
+                ended = None
+                identity = record_identity(record_schema, record)
                 if pupils.is_held(tag) and identity is not None:
                     if record.pseudonym not in ended_of:  # once for each pupil
                         ended_of[record.pseudonym] = pupil.whole.ended_identities()
@@ -272,7 +274,8 @@ class Admission:
     ) -> tuple[list[tuple[Record, Sequence[Violation]]], dict[bytes, StoredPupil]]:
         """Judge the records of an entry; return each with its violations, and the updated pupils."""
         writer = self._writer_of(records, author)
-        pupils, changed = self._pupils_under(record_schema), dict[bytes, StoredPupil]()
+        pupils = self._pupils_under(record_schema)
+        changed = dict[bytes, StoredPupil]()
         permitted, forbidden = _split_by_right(writer, records)
         pupils.read(permitted)
         touched = {record.pseudonym for record in permitted} if author.key_role == "staff" else ()
@@ -479,7 +482,8 @@ def aliases_of(record: Record) -> tuple[str, ...]:
     if is_misfiled(record.fields):
         return (MISFILED_ALIAS + record.hash.hex()[:NUMBER_DIGITS],)
     field, sort = _ALIASES.get(record.kind, ("", ""))
-    value, scan = record.fields.get(field), scan_of(record)
+    value = record.fields.get(field)
+    scan = scan_of(record)
     # With the school's mark: two schools may have the same court paper, and must not learn of each other.
     aliases = [_FORM + record.pseudonym[:MARK_BYTES].hex() + scan.hex()] if scan else []
     if type(value) is str:
@@ -538,7 +542,8 @@ def _split_by_right(writer: RecordAuthor, records: Iterable[Record]) -> tuple[li
     Nothing of the other portfolios is read. The right depends only on school and issuer, so it is looked up
     once for a class list.
     """
-    permitted, forbidden = list[Record](), list[Record]()
+    permitted = list[Record]()
+    forbidden = list[Record]()
     for _, group in groupby(records, lambda record: (record.pseudonym[:MARK_BYTES], record.issuer)):
         alike = list(group)
         may_touch = writer.key_role != "staff" or any(is_own(scope, alike[0]) for scope in writer.scopes)
@@ -584,7 +589,8 @@ def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
     If the withdrawn record was a correction, the corrected records are destroyed too. They state the same
     fact about the same wrong child, and would count as live again without the body of the correction.
     """
-    hashes, record_hash = list[bytes](), withdrawal.supersedes
+    hashes = list[bytes]()
+    record_hash = withdrawal.supersedes
     while record_hash is not None and record_hash not in hashes:
         hashes.append(record_hash)
         body = bodies.get(record_hash)

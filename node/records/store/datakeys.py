@@ -171,12 +171,14 @@ class KeyStore:
         """
         if count > len(self._spare):
             self._spare += self._make_rows(-(-(count - len(self._spare)) // KEYS_PER_ROW))
-        keys, self._spare = self._spare[:count], self._spare[count:]
+        keys = self._spare[:count]
+        self._spare = self._spare[count:]
         return keys
 
     def key(self, number: int) -> bytes | KeyAbsence:
         """Return the data key with this number, or the reason why there is none."""
-        row, slot = number >> SLOT_BITS, number & ((1 << SLOT_BITS) - 1)
+        row = number >> SLOT_BITS
+        slot = number & ((1 << SLOT_BITS) - 1)
         opened = self._open_rows.get(row) or self._open_row(row)
         if opened is None or slot >= KEYS_PER_ROW:
             return KeyAbsence.MISSING
@@ -366,7 +368,8 @@ class KeyStore:
         keys: list[DataKey] = []
         with self.database.transaction():
             for _ in range(count):
-                row, row_keys = self._unused_row(), self._draw_keys()
+                row = self._unused_row()
+                row_keys = self._draw_keys()
                 self._write_row(row, row.to_bytes(8, "big") + b"".join(row_keys))
                 keys += [DataKey(row << SLOT_BITS | slot, key) for slot, key in enumerate(row_keys)]
         return keys

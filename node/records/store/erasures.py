@@ -126,7 +126,8 @@ class ErasureJournal:
         data = self._read(start)
         is_same = mark is not None and data.startswith(mark.before)
         if mark is not None and not is_same:
-            start, data = 0, self._read(0)
+            start = 0
+            data = self._read(0)
         new = data[len(mark.before) :] if mark is not None and is_same else data
         erased: dict[bytes, list[bytes]] = {b"record": [], b"misfiled": [], b"key": []}
         for line in _LINE.finditer(new):

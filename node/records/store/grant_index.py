@@ -85,7 +85,8 @@ class GrantIndex:
     def newest_scope(self, mark: bytes, authority: Authority) -> Scope | None:
         """Return the newest scope that has the name of a school or issuer, and whose grant is not void."""
         if authority is not self._newest_at:
-            self._newest, self._newest_at = {}, authority
+            self._newest = {}
+            self._newest_at = authority
         if mark not in self._newest:
             grants = [
                 placed for key in self.keys_at([mark], authority) for placed in valid_grants(authority, key)

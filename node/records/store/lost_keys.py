@@ -78,7 +78,8 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
     This reads the rows of all bodies, which takes a second for a million.
     """
     system = system_keys(state)
-    entries, own = [], 0
+    entries = []
+    own = 0
     for place in _affected_places(database, set(rows), logs, state):
         leaf = logs.leaf(state.origin, place)
         assert leaf is not None, "an entry that was found stands in an era of this log"

@@ -80,7 +80,8 @@ class ProposalStore:
 
     def add(self, proposal: Proposal, content: bytes) -> None:
         """Store a new proposal durably."""
-        owner, day = self._owner_tag(proposal.pseudonym, proposal.slip), proposal.changed
+        owner = self._owner_tag(proposal.pseudonym, proposal.slip)
+        day = proposal.changed
         with self.database.transaction():
             self._table("proposal").add(_parts(proposal), id=proposal.id, owner=owner, sent=day, checked=day)
             school = self._school_tag(proposal.pseudonym)
@@ -177,7 +178,8 @@ class ProposalStore:
 
     def set_muted(self, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
         """Store durably whether proposals from a slip are blocked."""
-        table, owner = self._table("muted_slip"), self._owner_tag(pseudonym, slip)
+        table = self._table("muted_slip")
+        owner = self._owner_tag(pseudonym, slip)
         table.destroy("owner = ?", owner, is_urgent=False)
         if is_muted:
             with self.database.transaction():

@@ -447,7 +447,8 @@ class BodyStore:
         not.
         """
         decrypted = self._decrypted.setdefault(tag, DecryptedRecords())
-        writes, records = self._writes, list[Record]()
+        writes = self._writes
+        records = list[Record]()
         for record in self._decrypt_each(tag, decrypted):
             records.append(record)
             yield
@@ -580,7 +581,8 @@ class BodyStore:
         write is rolled back.
         """
         if self._scopes_at != self._database.undone or len(self._scopes) >= SCOPES_OPEN_MAX:
-            self._scopes, self._scopes_at = {}, self._database.undone
+            self._scopes = {}
+            self._scopes_at = self._database.undone
         if commitment not in self._scopes:
             row = self._database.row("SELECT data_key, sealed FROM scope WHERE commitment = ?", (commitment,))
             opening = None if row is None else self._open_scope(row[0], row[1])
@@ -610,7 +612,8 @@ class BodyStore:
 
         Raise `StoreError` as `erase` does.
         """
-        end, both = self._apply_erasures(), (self._keys.database, self._database)
+        end = self._apply_erasures()
+        both = (self._keys.database, self._database)
         if any(erasures.applied_position(database) != end for database in both):
             for database in both:
                 database.checkpoint()
@@ -773,7 +776,8 @@ class BodyStore:
         for start in range(0, len(ordered), SLICE):
             part = ordered[start : start + SLICE]
             sealed = _encrypt_each([(body.owner, body.shown) for _, body in part], data_keys)
-            new_rows, filled_rows = list[tuple[object, ...]](), list[tuple[object, ...]]()
+            new_rows = list[tuple[object, ...]]()
+            filled_rows = list[tuple[object, ...]]()
             for (place, body), pair in zip(part, sealed, strict=True):
                 if names.pop(place, None):
                     new_rows.append((place, body.record_hash, *pair))

@@ -40,7 +40,8 @@ MASTER = 0
 VERSION = 1
 FILE_BYTES_MAX = 4096
 """Largest file. There are at most three keys, unless the clock is very wrong."""
-_NUMBER_BYTES, _HASH_BYTES = 8, 32
+_NUMBER_BYTES = 8
+_HASH_BYTES = 32
 
 
 class WrappingKey(ListForm, frozen=True):

@@ -58,7 +58,8 @@ class Disputes:
 
     def _open_objections(self, access: RecordAccess, pseudonym: bytes) -> dict[bytes, bytes]:
         """Map the hash of each disputed record of a pupil to the hash of the objection."""
-        tag, moved = access.data_keys.pseudonym_tag(pseudonym), access.contents.moved
+        tag = access.data_keys.pseudonym_tag(pseudonym)
+        moved = access.contents.moved
         waiting = [record.hash for record in access.journal.pending_of(pseudonym) if not is_plain(record)]
         # In a repaired log, the same events as for the summaries change which stored records count.
         history = None if moved is None else (moved.mark(), access.bodies.summaries.forgotten)

@@ -119,10 +119,12 @@ class CatchingUp:
         This reads all grants, so it runs as maintenance. If no school is recovering, it only fills
         `unknown_staff`, once after a start, because a new school will need that.
         """
-        losses, loss = self.access.losses, self.access.losses.newest
+        losses = self.access.losses
+        loss = self.access.losses.newest
         if loss is None or (loss.is_over and loss.id in self.unknown_staff):
             return
-        units, unknown = set[str](), set[bytes]()
+        units = set[str]()
+        unknown = set[bytes]()
         for key in list(self.access.sequencer.state.authority.grants):
             member = self._member(key, loss)
             units |= self._clerk_at(member.scopes)
@@ -141,7 +143,9 @@ class CatchingUp:
 
     def _settle_school(self, unit: str, hour: int) -> None:
         """Retry a school's stored requests, and end its recovery if its staff have resent everything."""
-        losses, loss, mark = self.access.losses, self.access.losses.newest, mark_of(unit)
+        losses = self.access.losses
+        loss = self.access.losses.newest
+        mark = mark_of(unit)
         assert loss is not None, "nothing is settled without a loss"
         if losses.is_waiting(mark) and loss.id not in self.unknown_staff:
             finish(self.settle(hour))
@@ -159,7 +163,8 @@ class CatchingUp:
 
     def _report(self, loss: Loss, author: Author, hour: int) -> LossReport:
         """Build the loss report for a member of staff. Only clerks learn of suspended erasures."""
-        losses, scopes = self.access.losses, self.access.admission().scopes_of(author)
+        losses = self.access.losses
+        scopes = self.access.admission().scopes_of(author)
         units = self._clerk_at(scopes)
         for unit in sorted(units):  # a school that is not listed may have got its first clerk since
             if unit not in losses.waiting and losses.is_waiting(mark_of(unit)):
@@ -192,7 +197,8 @@ class CatchingUp:
         for first, second in parsed:
             _check_own(asked, first, second)
         scopes = self.access.admission().scopes_of(author)
-        erasures, unrecorded = RepeatedErasures(access=self.access), []
+        erasures = RepeatedErasures(access=self.access)
+        unrecorded = []
         for index, (first, second) in enumerate(parsed):
             if self._is_recorded(first, second, hour):
                 continue
@@ -229,7 +235,8 @@ class CatchingUp:
 
     def _keep(self, request: StaffRequest) -> None:
         """Store a resent request for another try, if its school is still recovering from the data loss."""
-        table, (first, second) = self.access.sealed(_KEPT), request.envelopes()
+        table = self.access.sealed(_KEPT)
+        first, second = request.envelopes()
         school = self.access.data_keys.school_tag(pseudonym_of(first), _KEPT)
         has_room = len(table.data_keys("school = ?", school)) < OPEN_MAX
         if has_room and self.access.losses.is_waiting(pseudonym_of(first)):
@@ -238,7 +245,8 @@ class CatchingUp:
 
     def _kept(self, mark: bytes) -> dict[bytes, tuple[Envelope, Envelope | None]]:
         """Decrypt a school's requests that await another try, by the id of the last signed message."""
-        where, school = "(school = ? OR school IS NULL)", self.access.data_keys.school_tag(mark, _KEPT)
+        where = "(school = ? OR school IS NULL)"
+        school = self.access.data_keys.school_tag(mark, _KEPT)
         rows = self.access.sealed(_KEPT).find(where, school, columns="request", skips_erased=True)
         kept = {name: codec.load(StaffRequest, data, "resend").envelopes() for (_, data), name in rows}
         return {name: pair for name, pair in kept.items() if pseudonym_of(pair[0]).startswith(mark)}
@@ -279,7 +287,9 @@ class CatchingUp:
         # One key that still blocks all schools is enough here. The next `settle` corrects the number.
         while unknown and not self._blocks_all_schools(self._member(key := next(iter(unknown)), loss)):
             unknown.remove(key)
-        has_resent, clerks, awaited = self.access.losses.has_fact, list[bytes](), list[bytes]()
+        has_resent = self.access.losses.has_fact
+        clerks = list[bytes]()
+        awaited = list[bytes]()
         for member in staff:
             scopes = [scope for scope in member.scopes if may_confirm(scope, mark_of(unit))]
             is_clerk = any(map(self._is_clerk, scopes))
@@ -302,12 +312,14 @@ class CatchingUp:
 
     def _slips_of(self, unit: str, author: Author) -> SlipList:
         """Return a school's valid slips; raise `Refused` unless the school is recovering from a data loss."""
-        admission, mark = self.access.admission(), mark_of(unit)
+        admission = self.access.admission()
+        mark = mark_of(unit)
         if not any(may_confirm(scope, mark) for scope in admission.scopes_of(author)):
             raise _refused(Sentence("only staff of the school can see and confirm its slips"))
         if not self.access.losses.is_waiting(mark):
             raise _refused(Sentence("this school's slips are working again, so there is nothing to confirm"))
-        alias, keys = SLIPS_ALIAS + mark.hex(), dict[bytes, list[Record]]()
+        alias = SLIPS_ALIAS + mark.hex()
+        keys = dict[bytes, list[Record]]()
         for record in self.access.all_found_by(alias):
             keys.setdefault(record.pseudonym, []).append(record)
         empty = Portfolio(record_schema=self.access.contents.record_schema)

@@ -34,7 +34,8 @@ def note_register_from(session: Session, giver: bytes, pseudonyms: Iterable[byte
 
 def queue_pupils(session: Session, pseudonyms: Iterable[bytes]) -> None:
     """Queue some pupils' records for download, even if an earlier download has failed."""
-    missing, pupils = MISSING.read(session.store), _fetchable(session, pseudonyms)
+    missing = MISSING.read(session.store)
+    pupils = _fetchable(session, pseudonyms)
     MISSING.write(
         session.store, replace(missing, queued=missing.queued | pupils, failed=missing.failed - pupils)
     )

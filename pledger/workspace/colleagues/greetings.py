@@ -40,7 +40,8 @@ _SECRET_BYTES = 16
 """Length of the secret in a fresh code. A request to join is always longer."""
 _CODE_DOMAIN = b"pledger/colleague-code/v1\x00"
 _KEY_DOMAIN = b"pledger/greeting-key/v1\x00"
-_GREETING, _ANSWER = ".greeting", ".answer"
+_GREETING = ".greeting"
+_ANSWER = ".answer"
 
 Stage: TypeAlias = Literal["", "waiting", "added", "expired", "contested"]
 """The status of this workspace's own check code; "" if there is none, or if it expired long ago."""
@@ -201,7 +202,8 @@ def leave_greetings(session: Session, folder: Path, greetings: Collection[Greeti
 
     Delete this key's other offers, and their answers.
     """
-    own_key, today = session.signer.public_key, day_number(session.now().date())
+    own_key = session.signer.public_key
+    today = day_number(session.now().date())
     wanted = {
         _path(folder, greeting.code, own_key, _GREETING): greeting.data
         for greeting in greetings

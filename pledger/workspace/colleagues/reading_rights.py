@@ -118,7 +118,8 @@ def _without_way_of_leaving(pupil: Pupil) -> Pupil:
 
 def reading_rights(session: Session, keys: Iterable[StaffKey], reader: bytes) -> ReadingRights:
     """Return the rights of the key ``reader``. ``keys`` is the node's answer about the school's staff."""
-    settings, own_key = session.workspace.settings, session.signer.public_key
+    settings = session.workspace.settings
+    own_key = session.signer.public_key
     at_school = [granted for granted in keys if granted.unit == settings.unit]
     return ReadingRights(
         key=reader,

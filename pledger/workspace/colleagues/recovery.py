@@ -74,7 +74,8 @@ class _Round:
 
     def fetch(self, pseudonym: bytes) -> None:
         """Add all of a pupil's missing records, or none: a record without its correction would look live."""
-        session, unit = self.session, self.session.workspace.settings.unit
+        session = self.session
+        unit = self.session.workspace.settings.unit
         here = session.outbox.index.records([pseudonym])
         held = {indexed.record.hash for indexed in here if indexed.state != "refused"}
         copies = session.ask(partial(ask_copies, unit, pseudonym, held))
@@ -115,7 +116,8 @@ def recover_records(session: Session) -> LedgerError | None:
     _queue_shown_again(session)
     if not MISSING.read(session.store).waiting:
         return None
-    fetched, error = _Round(session=session), None
+    fetched = _Round(session=session)
+    error = None
     try:
         compare_with_node(session)
         _fetch_queued(fetched)
@@ -138,7 +140,8 @@ def recover_records(session: Session) -> LedgerError | None:
 
 def _queue_shown_again(session: Session) -> None:
     """Queue the pupils whose hidden records are not hidden any more: the family may have changed its mind."""
-    missing, requested = MISSING.read(session.store), HIDDEN.read(session.store).requested
+    missing = MISSING.read(session.store)
+    requested = HIDDEN.read(session.store).requested
     still_hidden = {pupil: names for pupil, names in missing.hidden.items() if names <= requested}
     if pupils := missing.hidden.keys() - still_hidden.keys():
         MISSING.write(session.store, replace(missing, queued=missing.queued | pupils, hidden=still_hidden))
@@ -146,7 +149,8 @@ def _queue_shown_again(session: Session) -> None:
 
 def _fetch_queued(fetched: _Round) -> None:
     """Fetch the pupils who attend the school first, and class by class, because a class shares entries."""
-    session, end_s = fetched.session, time.monotonic() + ROUND_S
+    session = fetched.session
+    end_s = time.monotonic() + ROUND_S
     pupils = sorted(session.register.pupils.values(), key=lambda pupil: (not pupil.is_here, pupil.class_name))
     places = {pupil.pseudonym: place for place, pupil in enumerate(pupils)}
     queued = sorted(MISSING.read(session.store).queued, key=lambda name: places.get(name, len(places)))
@@ -187,8 +191,10 @@ def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ProvenEntr
 
 def _rights_of(session: Session, leaf: Leaf, origin: RecordOrigin) -> list[StaffRight]:
     """Return the proven rights that an entry's author had at this school; none for a false signature."""
-    workspace, header = session.workspace, leaf.header
-    ledger_id, agency = workspace.ledger_id, workspace.settings.agency
+    workspace = session.workspace
+    header = leaf.header
+    ledger_id = workspace.ledger_id
+    agency = workspace.settings.agency
     if (header.ledger_id, header.agency) != (ledger_id, agency) or not is_signature(
         *leaf.entry.signed_message
     ):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 SIDE_MAX = 2000
 """Most pixels of a side. A small file can claim so many pixels that the browser runs out of memory."""
-JPEG_START, _END = b"\xff\xd8\xff", b"\xff\xd9"
+JPEG_START = b"\xff\xd8\xff"
+_END = b"\xff\xd9"
 _SCAN = 0xDA
 _FRAMES = (0xC0, 0xC1, 0xC2)
 """Baseline, extended and progressive: the kinds of JPEG that browsers write (ITU-T T.81, table B.1)."""
@@ -15,9 +16,11 @@ def is_small_jpeg(data: bytes) -> bool:
     """Return whether ``data`` has the header of a JPEG with a single picture of at most `SIDE_MAX` a side."""
     if not (data.startswith(JPEG_START) and data.endswith(_END)):
         return False
-    at, sides = 2, list[int]()
+    at = 2
+    sides = list[int]()
     while at + 4 <= len(data) and data[at] == 0xFF:
-        marker, length = data[at + 1], int.from_bytes(data[at + 2 : at + 4])
+        marker = data[at + 1]
+        length = int.from_bytes(data[at + 2 : at + 4])
         if marker == _SCAN:
             return len(sides) == 2 and all(0 < side <= SIDE_MAX for side in sides)
         if marker in _FRAMES and length >= 8:

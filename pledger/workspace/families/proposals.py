@@ -128,7 +128,8 @@ def _open(session: Session, sent: SealedProposal) -> ReceivedProposal:
     if content is None:
         return ReceivedProposal(sent=sent, pupil=pupil, fault=_UNREADABLE)
     typed: dict[str, str] = {name: clean(text) for name, text in content.fields.items()}
-    history, photo = session.history(), scan_hash(content.photo)
+    history = session.history()
+    photo = scan_hash(content.photo)
     with_photo = [
         held
         for held in history.of_pupils(session.outbox.index.pupils_with_scan(photo))

@@ -178,7 +178,8 @@ def fetch_ended_shares(session: Session) -> tuple[list[AnsweredQuery], list[Ledg
     Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
     requests.
     """
-    queries, faults = asked_before(session), list[LedgerError]()
+    queries = asked_before(session)
+    faults = list[LedgerError]()
     today = session.now().date().isoformat()
     for place, asked in enumerate(queries):
         if not asked.ended:
@@ -197,7 +198,8 @@ def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
     ``ending`` is the family's sharing number, or its last digits. Raises `Usage` if no query fits, or if the
     sharing has not ended.
     """
-    digits, ledger_id = re.sub("[^0-9]", "", ending), session.workspace.ledger_id
+    digits = re.sub("[^0-9]", "", ending)
+    ledger_id = session.workspace.ledger_id
     matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
     if len(digits) > _ENDING:  # another family's number may end in the same digits
         matches = [

@@ -43,7 +43,8 @@ from pledger.workspace.store.missing import MISSING
 from pledger.workspace.sync.school_name import refresh_registration
 from pledger.workspace.sync.session import Session
 
-PAGE, CERTIFICATE_PAGE = "/family", "/check"
+PAGE = "/family"
+CERTIFICATE_PAGE = "/check"
 CERTIFICATE_DAYS = 365
 """A certificate works until the last end of a month within so many days, as the links of families do."""
 UNPRINTED = SealedValue("unprinted_slips", frozenset[str])
@@ -96,7 +97,8 @@ def make_slips(
     signatures = [
         slip_key(seed).sign(SLIP_DOMAIN + pupil.pseudonym) for pupil, seed in zip(pupils, seeds, strict=True)
     ]
-    drafts, writer = list[Draft](), session.writer()
+    drafts = list[Draft]()
+    writer = session.writer()
     for pupil, seed, signature in zip(pupils, seeds, signatures, strict=True):
         cells = {
             "key": slip_key(seed).public_key.hex(),
@@ -130,7 +132,8 @@ def make_slips(
     for pupil, seed, signature, is_further in zip(pupils, seeds, signatures, takes_two, strict=True):
         if is_further and not with_further:
             continue
-        key, entered = slip_key(seed).public_key, EnteredRequest()
+        key = slip_key(seed).public_key
+        entered = EnteredRequest()
         if is_further:
             details = {"holder": holder, "scope": scope, "who": _name_hash(pupil, seed)}
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
@@ -154,7 +157,8 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
             most=LINK_RECORDS_MAX,
         )
     address = address_for_families(session)
-    secret, name_secret = os.urandom(SECRET_BYTES), os.urandom(SECRET_BYTES)
+    secret = os.urandom(SECRET_BYTES)
+    name_secret = os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
     beyond = session.now().date() + timedelta(days=CERTIFICATE_DAYS + 1)
     terms = {
@@ -180,7 +184,9 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
     They have no slip that was printed in this school year. Pupils are left out if their family is known to
     have opened an earlier slip, or if their records, and so their slips, are still to be fetched.
     """
-    lost, opened, year = UNPRINTED.read(store), OPENED.read(store), school_year(day)
+    lost = UNPRINTED.read(store)
+    opened = OPENED.read(store)
+    year = school_year(day)
     missing = MISSING.read(store)
     return [
         pupil
@@ -209,7 +215,8 @@ def address_for_families(session: Session) -> str:
     that stores the family's secrets. A loopback address is the last resort, for trying the program out:
     whoever prints it has to be warned. Raises `Usage` without such an address, or a current card.
     """
-    cards, target = session.follow().cards, session.workspace.target()
+    cards = session.follow().cards
+    target = session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None
     if card is None or card.number < target.card:
         raise Usage(

@@ -155,7 +155,9 @@ class _Comparison:
     def __init__(
         self, session: Session, export: FeedSource, rows: SourceRows, before: FeedList, now_ms: int
     ) -> None:
-        self._session, self._rows, self._now_ms = session, rows, now_ms
+        self._session = session
+        self._rows = rows
+        self._now_ms = now_ms
         source = export.name
         self._before = {case.key: case for case in before.cases}
         entries = session.outbox.entries()
@@ -279,7 +281,8 @@ class _Comparison:
 
         A school's system drops past school years and pupils who have left, so their records are not reported.
         """
-        drafts, tags = self._rows.drafts, self._session.outbox.tags
+        drafts = self._rows.drafts
+        tags = self._session.outbox.tags
         facts = {tags.fact(draft.pseudonym, draft.identity) for draft in drafts}
         first_year = min((draft.period for draft in drafts), default="")
         pupils: Mapping[bytes, str] = {

@@ -57,7 +57,8 @@ def check_enrolments_unchanged(session: Session, move: Move) -> None:
     """
     pupils = [session.register.pupils[draft.local_id] for draft in move.drafts]
     enrolled = [(pupil, enrolment) for pupil in pupils if (enrolment := pupil.enrolment) is not None]
-    drafts, writer = list[Draft](), session.writer()
+    drafts = list[Draft]()
+    writer = session.writer()
     for pupil, enrolment in enrolled:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
         drafts.append(_draft_enrolment(writer, pupil, given))
@@ -97,7 +98,8 @@ def warnings_about_move(session: Session, move: Move) -> list[str]:
     """Return warnings about pupils whose move to another class is unusual (`is_unusual`)."""
     odd = dict[tuple[str, str], list[Draft]]()
     for draft in move.drafts:
-        pupil, level = session.register.pupils[draft.local_id], draft.fields["class_level"]
+        pupil = session.register.pupils[draft.local_id]
+        level = draft.fields["class_level"]
         if is_unusual(pupil, draft):
             odd.setdefault((pupil.level, str(level)), []).append(draft)
     return [
@@ -123,7 +125,9 @@ def move_pupils(
 
     ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
     """
-    move, writer, to_class = Move(), session.writer(), usual_spelling(to_class)
+    move = Move()
+    writer = session.writer()
+    to_class = usual_spelling(to_class)
     is_level_alone = to_class.isdecimal() and level in ("", to_class)
     for pupil in leaving:
         move.drafts.append(draft_move(writer, pupil, to_class, level or level_in(to_class), date))

@@ -190,7 +190,9 @@ def _drafts(
     session: Session, children: Iterable[ListedChild], notice: ShownNotice, *, any_year: bool
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
-    drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
+    drafts = list[Draft]()
+    problems = list[CellProblem]()
+    kinds = session.record_schema.kinds
     notice = replace(notice, language=notice.language or family_languages(session.record_schema)[0])
     chosen = [child for child in children if child.is_chosen]
     writer = replace(
@@ -242,7 +244,9 @@ class _ChildFinder:
         For ``said`` and ``again`` see `read_enrolment`.
         """
         register = session.register
-        self._unit, self._said, self._again = session.workspace.settings.unit, said, again
+        self._unit = session.workspace.settings.unit
+        self._said = said
+        self._again = again
         self._by_number = by_number(register.pupils.values())
         self._found_by_name = set[str]()
         pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
@@ -251,7 +255,8 @@ class _ChildFinder:
             for pupil in (*register.withdrawn, *before)
             if pupil.pseudonym not in pseudonyms
         }
-        self._similar, self._namesakes = SimilarIds(register.pupils), Namesakes(register.pupils.values())
+        self._similar = SimilarIds(register.pupils)
+        self._namesakes = Namesakes(register.pupils.values())
         self._seen = set[str]()
         self._last_numbers: dict[str, int] = {}
         """Class name to the number of the last local id that was made. All smaller numbers are taken."""
@@ -259,7 +264,8 @@ class _ChildFinder:
     def find(self, row: Row) -> ListedChild:
         """Compare a class list's row with the register: the child is known, back again, new, or an error."""
         row = self._with_class(row)
-        name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
+        name = row.cells.get("name", "")
+        local_id = row.cells.get(LOCAL_ID, "")
         number = local_id or row.cells.get(SECOND_NUMBER, "")
         known = self._by_number.get(number)
         if known is None and not local_id:
@@ -309,7 +315,8 @@ class _ChildFinder:
         return [self._with_second_number(child) for child in children]
 
     def _with_second_number(self, child: ListedChild) -> ListedChild:
-        pupil, number = child.pupil, child.row.cells.get(SECOND_NUMBER, "")
+        pupil = child.pupil
+        number = child.row.cells.get(SECOND_NUMBER, "")
         if child.state == "wrong" or number in ("", *pupil.numbers):
             return child
         fault = second_number_fault(self._by_number, pupil, number)
@@ -361,7 +368,8 @@ class _ChildFinder:
         last_day = known.left_on
         if "" < row.cells.get("date", "") < last_day:
             fault = Sentence("the pupil left on {day}: enter the date on which the pupil came back", last_day)
-            row, is_said = row._replace(faults={**row.faults, "date": fault}), False
+            row = row._replace(faults={**row.faults, "date": fault})
+            is_said = False
         text = say("this pupil has left ({left}), and will get a new portfolio if enrolled again", known.left)
         return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
 

@@ -124,7 +124,8 @@ class YearDraft:
 
     def order_fault(self, pupil: Pupil) -> str:
         """Return why a pupil's step needs a later day, or "". A pupil has at most one enrolment on a day."""
-        since, day = _enrolled_on(pupil), self.day_of(pupil)
+        since = _enrolled_on(pupil)
+        day = self.day_of(pupil)
         if since < day or (since == day and self.steps[pupil.pseudonym].exit_type):
             return ""
         return Sentence(
@@ -237,7 +238,8 @@ def _still_expected(
     newcomers: Iterable[ExpectedChild], admitted: Sequence[Pupil]
 ) -> tuple[ExpectedChild, ...]:
     """Return the newcomers who are not among the ``admitted`` pupils. A pupil stands for one child."""
-    unmatched, expected = list(admitted), list[ExpectedChild]()
+    unmatched = list(admitted)
+    expected = list[ExpectedChild]()
     for child in newcomers:
         if pupil := next((pupil for pupil in unmatched if _is_enrolled_as(child, pupil)), None):
             unmatched.remove(pupil)

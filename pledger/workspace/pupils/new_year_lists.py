@@ -33,9 +33,12 @@ def with_leavers(draft: YearDraft, register: Register, rows: Sequence[Row]) -> L
     Raises `ListRefused` if a row is faulty, or its day is not in this summer or autumn.
     """
     _check_cells(rows)
-    listed, gone, problems = dict[bytes, Step](), list[str](), list[CellProblem]()
+    listed = dict[bytes, Step]()
+    gone = list[str]()
+    problems = list[CellProblem]()
     for row in rows:
-        pupil, day = register.pupils[row.cells[LOCAL_ID]], row.cells["date"]
+        pupil = register.pupils[row.cells[LOCAL_ID]]
+        day = row.cells["date"]
         step = Step(exit_type=row.cells["exit_type"], day="" if day == draft.last_day else day)
         if pupil.left:
             gone.append(pupil.name)
@@ -75,16 +78,21 @@ def with_class_list(draft: YearDraft, register: Register, rows: Sequence[Row]) -
     """
     _check_cells(rows)
     here = [pupil for pupil in register.pupils.values() if pupil.is_here]
-    listed, newcomers, early = dict[bytes, Step](), list[ExpectedChild](), 0
+    listed = dict[bytes, Step]()
+    newcomers = list[ExpectedChild]()
+    early = 0
     for row, pupil in zip(rows, _RowMatcher(draft, here, rows).pupils(), strict=True):
-        (class_name, level), day = class_in_row(row.cells), row.cells.get("date", "")
+        class_name, level = class_in_row(row.cells)
+        day = row.cells.get("date", "")
         early += _is_early(draft, day)
         day = "" if _is_early(draft, day) or day == draft.first_day else day
         if pupil:
             listed[pupil.pseudonym] = step_into(class_name, level, day)
         else:
-            local_id, entry_type = row.cells.get(LOCAL_ID, ""), row.cells.get("entry_type", "")
-            name, number = row.cells["name"], row.cells.get(SECOND_NUMBER, "")
+            local_id = row.cells.get(LOCAL_ID, "")
+            entry_type = row.cells.get("entry_type", "")
+            name = row.cells["name"]
+            number = row.cells.get(SECOND_NUMBER, "")
             newcomers.append(ExpectedChild(name, class_name, local_id, entry_type, day, level, number))
     classes = {loose(_class_of(row)) for row in rows}
     steps = {**draft.steps, **listed}
@@ -160,7 +168,8 @@ class _RowMatcher:
     """Finds the pupil for each row of a new class list. No pupil is matched to two rows."""
 
     def __init__(self, draft: YearDraft, pupils: Sequence[Pupil], rows: Sequence[Row]) -> None:
-        self._draft, self._rows = draft, rows
+        self._draft = draft
+        self._rows = rows
         self._by_number = by_number(pupils)
         self._owners = {
             number: KnownPupil(pupil.local_id, pupil.name, second_number=pupil.second_number)
@@ -178,7 +187,8 @@ class _RowMatcher:
         Rows that agree with the draft choose first. Otherwise a beginner would take the place of a namesake
         who moves up.
         """
-        found, problems = dict[int, Pupil | None](), list[CellProblem]()
+        found = dict[int, Pupil | None]()
+        problems = list[CellProblem]()
         for place, row in sorted(enumerate(self._rows), key=lambda pair: not self._planned(pair[1])):
             pupils = self._candidates(row)
             if fault := self._fault_of(row, pupils):
@@ -217,7 +227,8 @@ class _RowMatcher:
         A pupil can stay at a level, or go up one or two. If the row has a local id that is not the pupil's,
         the row's level must be the one planned for the pupil.
         """
-        name, level = row.cells.get("name", ""), _level_of(row)
+        name = row.cells.get("name", "")
+        level = _level_of(row)
         return [
             pupil
             for pupil in self._namesakes.called(name)
@@ -237,13 +248,16 @@ class _RowMatcher:
         """Return the candidate pupils for a row, except pupils who are listed at another level."""
         if pupil := self._by_number.get(self._number_of(row)):
             return [pupil]
-        level, called = _level_of(row), self._called(row)
+        level = _level_of(row)
+        called = self._called(row)
         free = [pupil for pupil in called if pupil.pseudonym not in self._levels]
         return self._planned(row) or free or [one for one in called if self._levels[one.pseudonym] == level]
 
     def _fault_of(self, row: Row, pupils: Sequence[Pupil]) -> str:
         """Return why a row cannot be accepted, or "". ``pupils`` are the row's candidates."""
-        name, local_id, day = row.cells.get("name", ""), self._number_of(row), row.cells.get("date", "")
+        name = row.cells.get("name", "")
+        local_id = self._number_of(row)
+        day = row.cells.get("date", "")
         if fault := class_fault(*class_in_row(row.cells)):
             return fault
         if day and not _is_early(self._draft, day) and (fault := self._draft.day_fault(day, is_last=False)):

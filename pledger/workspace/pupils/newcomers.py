@@ -86,7 +86,8 @@ def read_newcomers(
     The first child is row 1, and a problem names an attribute of `Newcomer`. ``source`` stands in labels
     where the name of a file would be. ``any_year`` is as in `read_enrolment`.
     """
-    given, problems = list[tuple[Newcomer, Row]](), list[CellProblem]()
+    given = list[tuple[Newcomer, Row]]()
+    problems = list[CellProblem]()
     usual_level = cache(partial(default_level, session.register))
     for number, newcomer in enumerate(newcomers, start=1):
         values = _values_of(newcomer, usual_level)
@@ -114,7 +115,8 @@ def default_level(register: Register, class_name: str) -> str:
 
 
 def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[str, object]:
-    since, level = newcomer.since, newcomer.class_level
+    since = newcomer.since
+    level = newcomer.class_level
     level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
     optional = {"class_level": level_text, SECOND_NUMBER: newcomer.second_number}
     return {

@@ -181,12 +181,15 @@ def make_plan(
     verdicts = None
     if drafts and not offline and (dry_run or flush_outbox(session)):
         verdicts = fetch_verdicts(session, drafts, records)
-    new_drafts, clashes, waiting = drafts, list[CellProblem](), 0
+    new_drafts = drafts
+    clashes = list[CellProblem]()
+    waiting = 0
     if verdicts:
         new_drafts, records = verdicts.acceptable()
     elif not again:
         new_drafts, clashes = _not_waiting(session, drafts)
-        records, waiting = LazyRecords(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
+        records = LazyRecords(new_drafts, os.urandom)
+        waiting = len(drafts) - len(new_drafts) - len(clashes)
     at_node = list(verdicts.findings()) if verdicts else []
     named = {draft.where for draft, problem in at_node if problem.code == FACT_WITHDRAWN}
     here = [
@@ -199,7 +202,8 @@ def make_plan(
     wrong = [problem for _, problem in (*here, *at_node) if problem not in harmless]
     if rows := {problem.where for problem in wrong}:
         kept = [pair for pair in zip(new_drafts, records, strict=True) if pair[0].where not in rows]
-        new_drafts, records = [draft for draft, _ in kept], [record for _, record in kept]
+        new_drafts = [draft for draft, _ in kept]
+        records = [record for _, record in kept]
     return ListPlan(
         drafts=new_drafts,
         records=records,
@@ -239,7 +243,8 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
     """Return the drafts with no fact waiting in the outbox, and a problem for each conflicting draft."""
     tags = session.outbox.tags
     waiting = {fact: record for record in live_in(session.outbox.waiting()) if (fact := tags.fact_of(record))}
-    new_drafts, clashes = list[Draft](), list[CellProblem]()
+    new_drafts = list[Draft]()
+    clashes = list[CellProblem]()
     for draft in drafts:
         waiting_record = waiting.get(tags.fact(draft.pseudonym, draft.identity))
         if waiting_record is None:

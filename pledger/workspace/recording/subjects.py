@@ -38,7 +38,8 @@ def add_marks(session: Session, typed: Sequence[str]) -> None:
 
     Raises `Usage` for an unfit text, and adds none.
     """
-    texts, lists = [_checked(session, "value", text) for text in typed], read_lists(session.store)
+    texts = [_checked(session, "value", text) for text in typed]
+    lists = read_lists(session.store)
     decide(
         session.store,
         "value",
@@ -53,7 +54,8 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
 
     Synonyms that a colleague has added are removed too, or they would take its place.
     """
-    lists, text = read_lists(session.store), clean(typed)
+    lists = read_lists(session.store)
+    text = clean(typed)
     if text not in (lists.marks if name == "value" else lists.subjects):
         raise Usage("«{text}» is not in the school's list of subjects or marks", text)
     spelled = lists.own_mark if name == "value" else lists.subject
@@ -67,7 +69,8 @@ def remove_from_list(session: Session, name: ListName, typed: str) -> None:
 
 def _checked(session: Session, name: ListName, typed: str) -> str:
     """Return a typed text; raise `Usage` unless a mark can have the text in the field ``name``."""
-    text, part = clean(typed), session.record_schema.kinds["subject_result"].schema["properties"][name]
+    text = clean(typed)
+    part = session.record_schema.kinds["subject_result"].schema["properties"][name]
     pupils = NameFinder(pupil.name for pupil in session.register.pupils.values())
     refusals = (finding.message for finding in review_line(text, pupils) if finding.is_refusal)
     if why := line_problem(text, part["maxLength"]) or next(refusals, ""):

@@ -195,7 +195,8 @@ def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tup
 
 def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:
     """Return the node's reasons against an entry, with row and column if the reason is about a record."""
-    problem, stored = outcome.problem, outcome.stored or outcome.signed
+    problem = outcome.problem
+    stored = outcome.stored or outcome.signed
     if problem is None:
         return []
     violations = problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),)

@@ -36,7 +36,8 @@ def check_typed(
     """Check the typed fields of a record for each pupil, here and at the node. Nothing is signed."""
     pupils = {pupil.pseudonym: pupil for pupil, _ in typed}
     by_row = dict(enumerate(pupils.values(), start=1))
-    drafts, problems = list[Draft](), list[tuple[Pupil, CellProblem]]()
+    drafts = list[Draft]()
+    problems = list[tuple[Pupil, CellProblem]]()
     writer = session.writer()
     for row, (pupil, cells) in enumerate(typed, start=1):
         try:

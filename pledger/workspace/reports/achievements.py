@@ -34,7 +34,8 @@ class YearOfAchievements:
 
 def count_achievements(view: WorkspaceView, year: str) -> YearOfAchievements:
     """Count the achievements of a school year, including those of pupils who have left."""
-    kinds, book = achievement_kinds_of(view.record_schema), view.school_without_marks(year)
+    kinds = achievement_kinds_of(view.record_schema)
+    book = view.school_without_marks(year)
     pupils = [pupil for pupil in view.register.pupils.values() if not pupil.alias_of]
     held = view.in_year(pupils, year, kinds)
     by_class = {school_class: Counter[str]() for school_class in book.classes}
@@ -42,7 +43,8 @@ def count_achievements(view: WorkspaceView, year: str) -> YearOfAchievements:
     spellings = dict[str, str]()
     for pupil in pupils:
         for record in (one.record for one in held[pupil.pseudonym]):
-            level, category = record.fields.get("level", ""), record.fields.get("category", "")
+            level = record.fields.get("level", "")
+            category = record.fields.get("category", "")
             stay = stay_on(pupil, date.fromisoformat(record.fields["date"]))
             school_class = stay.school_class if stay else SchoolClass(pupil.school, "–")
             by_class.setdefault(school_class, Counter())[level] += 1

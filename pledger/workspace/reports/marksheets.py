@@ -74,7 +74,8 @@ def fields_of_mark(heading: Heading, mark: str) -> dict[str, str]:
 
 def title_of(heading: Heading) -> str:
     """Return class, subject, term, year and scale in words."""
-    term, scale = value_text("term", heading.term, {}), value_text("scale", heading.scale, {})
+    term = value_text("term", heading.term, {})
+    scale = value_text("scale", heading.scale, {})
     return f"{heading.class_name}, {heading.subject}, {term}, {heading.year} ({scale})"
 
 
@@ -98,9 +99,12 @@ def format_marksheets(
 
     Raises `ListRefused` for a subject that no record can have.
     """
-    writer, owner, workbooks = session.writer(), download_owner(session), list[bytes]()
+    writer = session.writer()
+    owner = download_owner(session)
+    workbooks = list[bytes]()
     for heading in headings:
-        title, marks = title_of(heading), _allowed_marks(view, heading.scale)
+        title = title_of(heading)
+        marks = _allowed_marks(view, heading.scale)
         pupils = view.gradebook(heading.year).expected_in(class_of(heading), heading.term)
         # Try a mark now, before a teacher has typed thirty.
         typed_draft(

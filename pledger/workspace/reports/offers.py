@@ -71,7 +71,8 @@ class Offers:
         has_marks: Callable[[], bool],
     ) -> None:
         """Find the sort of organisation. Until the node has named the ``scopes``, any role is assumed."""
-        self._unit, self._kinds = settings.unit, record_schema.kinds
+        self._unit = settings.unit
+        self._kinds = record_schema.kinds
         self._scopes = scopes or [
             Scope(role=role, unit=settings.unit, kinds=tuple(self._kinds), is_issuer=settings.is_issuer)
             for role in record_schema.roles

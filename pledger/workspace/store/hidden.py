@@ -120,7 +120,8 @@ def note_erased(store: SealedStore, records: Iterable[Record], day: int) -> None
 
 def note_slip_events(store: SealedStore, events: Iterable[SlipEvent]) -> None:
     """Durably store staff requests that issued or ended a slip, or withdrew a request; skip known ones."""
-    known, changed = SLIP_EVENTS.read(store), dict[bytes, tuple[SlipEvent, ...]]()
+    known = SLIP_EVENTS.read(store)
+    changed = dict[bytes, tuple[SlipEvent, ...]]()
     for event in events:
         if event not in (before := known.get(event.pseudonym, ())):
             known[event.pseudonym] = changed[event.pseudonym] = (*before, event)

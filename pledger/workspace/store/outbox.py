@@ -139,7 +139,8 @@ class OutboxEntry:
 
     def with_records(self, records: Iterable[Record]) -> OutboxEntry:
         """Return the entry with the content of those ``records`` that it has only as hashes."""
-        private, gone = self.submission.private, set(self.gone)
+        private = self.submission.private
+        gone = set(self.gone)
         assert private is not None  # a public entry lacks no content
         added = {record.hash: record for record in records if record.hash in gone}
         completed = replace(private, records=(*private.records, *added.values()))
@@ -252,7 +253,8 @@ class Outbox:
 
     def cut_off(self, is_behind_end: Callable[[OutboxEntry], bool]) -> list[OutboxEntry]:
         """Return the accepted entries that come after the cut-off of a closed log. The result is cached."""
-        accepted_ids, known = self.accepted_ids(), _CUT_OFF.read(self._sealed)
+        accepted_ids = self.accepted_ids()
+        known = _CUT_OFF.read(self._sealed)
         if known.accepted != len(accepted_ids):
             ids = frozenset(stored.entry_id for stored in self.among(accepted_ids) if is_behind_end(stored))
             known = CutOffEntries(accepted=len(accepted_ids), ids=ids)
@@ -343,7 +345,9 @@ class Outbox:
         ``wrong`` are hashes of records that were entered for the wrong pupil, or whose destruction is proven
         or decided.
         """
-        doomed, names, found = set[bytes](), set(wrong), dict[bytes, OutboxEntry]()
+        doomed = set[bytes]()
+        names = set(wrong)
+        found = dict[bytes, OutboxEntry]()
         while names:
             doomed |= names
             entries = self.about((name.hex() for name in names), with_hidden=True)
@@ -458,7 +462,8 @@ class Outbox:
         tags = sorted({tag_number(self.tags.name(name.hex())) for name in (*names, *stored.gone)})
         database.execute("DELETE FROM search_tags WHERE entry = ?", [key])
         database.conn.executemany("INSERT INTO search_tags VALUES (?, ?)", [(tag, key) for tag in tags])
-        author, records = stored.submission.entry.header.author, stored.records
+        author = stored.submission.entry.header.author
+        records = stored.records
         summary = summarize(author, stored.created_ms, records, stored.labels, self.tags)
         labelled = list(zip(records, chain(stored.labels, repeat("")), strict=False))
         self.index.write(database, key, stored.entry_id, summary, labelled)
@@ -599,7 +604,8 @@ def accepted(
     An earlier receipt is kept too if the receipts name different places, or if the new receipt
     ``contradicts`` the earlier.
     """
-    earlier, old = stored.earlier, stored.receipt
+    earlier = stored.earlier
+    old = stored.receipt
     if old and old not in earlier and (contradicts or not is_same_place(old, receipt)):
         earlier = (*earlier, old)[:EARLIER_MAX]
     return replace(stored, state="accepted", receipt=receipt, reason="", cosigned=cosigned, earlier=earlier)
@@ -609,7 +615,8 @@ def is_same_place(one: bytes, other: bytes) -> bool:
     """Return whether two receipts have the same leaf at the same index, and therefore the same history before
     it.
     """
-    first, second = parse_proof(one), parse_proof(other)
+    first = parse_proof(one)
+    second = parse_proof(other)
     return (first.index, first.extra) == (second.index, second.extra)
 
 
@@ -644,7 +651,8 @@ class PackedEntry(ListForm, frozen=True, kw_only=True):
 
 def format_stored(stored: OutboxEntry) -> PackedEntry:
     """Return an entry in the form that `codec.dump` can encode."""
-    entry, private = stored.submission.entry, stored.submission.private
+    entry = stored.submission.entry
+    private = stored.submission.private
     return PackedEntry(
         header=entry.header.raw,
         signature=entry.signature,

@@ -64,7 +64,8 @@ class Scans:
 
     def of(self, record: Record) -> bytes | None:
         """Return the scan that a record names; None if this computer has none."""
-        query, name = "SELECT sealed FROM sealed_rows WHERE kind = ? AND name = ?", scan_of(record)
+        query = "SELECT sealed FROM sealed_rows WHERE kind = ? AND name = ?"
+        name = scan_of(record)
         if not name:
             return None
         with self._store.reading() as database:

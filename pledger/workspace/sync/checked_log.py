@@ -99,7 +99,8 @@ def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
     """Return the bookmark in a file; None if it is missing or damaged, or was made in another ``context``."""
     with suppress(StoreError, Malformed):
         raw = read_file(path, bytes_max=BOOKMARK_BYTES_MAX)
-        checksum, data = raw[:HASH_BYTES], raw[HASH_BYTES:]
+        checksum = raw[:HASH_BYTES]
+        data = raw[HASH_BYTES:]
         if checksum == sha256(context + data).digest():
             return codec.load_json(Bookmark, data, path)
     return None
@@ -111,7 +112,8 @@ def _check_new_leaves(
     """Check only the leaves after ``state``, and return the new state; None if the whole log must
     be checked.
     """
-    origin, card = state.origin, state.authority.card
+    origin = state.origin
+    card = state.authority.card
     with suppress(Malformed, VerificationError, ProblemAnswer):  # the whole check says what is wrong
         branch = read_branch(source, origin)
         if branch is None or card is None or not _is_only_candidate(source, origin, rosters):

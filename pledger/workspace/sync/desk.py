@@ -44,7 +44,8 @@ def fetch_desk(session: Session, *, is_chosen: bool = False) -> DeskReport | Non
     receiver: the clerk must have asked for it, earlier or just now (``is_chosen``). Raises `Unreachable`
     without the node.
     """
-    before, school = DESK.read(session.store), {"school": session.workspace.settings.unit}
+    before = DESK.read(session.store)
+    school = {"school": session.workspace.settings.unit}
     try:
         answer = session.ask(partial(ask_staff, "proposals", school), LOOK_TIMEOUT_S)
     except ProblemAnswer as refusal:

@@ -170,7 +170,8 @@ class Erasures:
         ``asked`` are the ids of the entries that the node was asked about. ``requested`` are records that a
         parent has asked to erase.
         """
-        before, asked = HIDDEN.read(self.store), set(asked)
+        before = HIDDEN.read(self.store)
+        asked = set(asked)
         reported = {
             name: report
             for name, report in before.reported.items()
@@ -272,7 +273,9 @@ class Erasures:
 
     def _required_by_law(self, names: Set[bytes]) -> set[bytes]:
         """Return those of the records that no family can have erased, not even as an earlier version."""
-        held, required, erasable = self._find(names), set[bytes](), set[bytes]()
+        held = self._find(names)
+        required = set[bytes]()
+        erasable = set[bytes]()
         for name in names & held.keys():
             record = held[name].record
             kind = self.record_schema.kinds.get(record.kind)
@@ -333,7 +336,8 @@ class Erasures:
             if known or pseudonym in fetched
         }
         PROOFS.put(self.store, {pseudonym: proofs[pseudonym] for pseudonym in fetched})
-        proven, requested = set[bytes](), list[Record]()
+        proven = set[bytes]()
+        requested = list[Record]()
         for pseudonym, known in self._knowledge(proofs.keys(), trust).items():
             for proof in proofs[pseudonym]:
                 rights = proven_rights(proof, trust.ledger_id, trust.agency, trust.grantors)
@@ -365,7 +369,8 @@ class Erasures:
         for held in counted:
             copy = Copy(record=held.record, author=authors[held.entry_id], signed_ms=held.signed_ms)
             copies[held.record.pseudonym].append(copy)
-        shown_again_ms, events = SHOWN_AGAIN.read(self.store), SLIP_EVENTS.read(self.store)
+        shown_again_ms = SHOWN_AGAIN.read(self.store)
+        events = SLIP_EVENTS.read(self.store)
         return {
             pseudonym: Knowledge(
                 ledger_id=trust.ledger_id,
@@ -380,7 +385,8 @@ class Erasures:
 
     def _find(self, names: Set[bytes]) -> dict[bytes, _Held]:
         """Return the accepted records with these hashes and their earlier versions, among other records."""
-        found, searched = dict[bytes, _Held](), set[bytes]()
+        found = dict[bytes, _Held]()
+        searched = set[bytes]()
         while names:  # a colleague's correction and the corrected record are in different outboxes
             searched |= names
             for outbox in self.outboxes:

@@ -28,7 +28,8 @@ ANSWER_S = 4.0
 """Seconds to wait for each node. Without a network a search takes this long for each agency."""
 PAUSE_S = 600
 """Seconds after a search in which other commands do not search, so that offline work stays quick."""
-_CARDS, _SEARCHED = "cards", "searched"
+_CARDS = "cards"
+_SEARCHED = "searched"
 
 
 def keep_cards(workspace: WorkspaceFolder, cards: Cards) -> None:
@@ -54,7 +55,8 @@ def find_silent_node(workspace: WorkspaceFolder, cancel: CancelSwitch) -> str | 
 
     Stores nothing.
     """
-    kept, own = _kept_cards(workspace), workspace.settings.agency
+    kept = _kept_cards(workspace)
+    own = workspace.settings.agency
     urls = {
         **workspace.rosters()[-1].urls,
         **{name: card.urls[0] for name, card in kept.items() if card.urls},
@@ -71,7 +73,8 @@ def find_moved_node(workspace: WorkspaceFolder, card: Card, cancel: CancelSwitch
 
     An address that was never on a card or roster was chosen by a person, and is kept as long as it works.
     """
-    own, url = workspace.settings.agency, workspace.settings.url
+    own = workspace.settings.agency
+    url = workspace.settings.url
     if card.rank <= _known_rank(workspace) or is_among(url, card.urls):
         return None
     kept = _kept_cards(workspace).get(own)

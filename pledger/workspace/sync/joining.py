@@ -78,7 +78,8 @@ def checked_node(invitation: Invitation, cancel: CancelSwitch | None = None) -> 
     with HttpClient(invitation.url, cancel=cancel) as client:
         files = invitation.copy_rosters(HttpSource(client))
         rosters = invitation.read_rosters(files)
-        agency, cards = ask_agency(client), client.run(read_cards(rosters, invitation.ledger_id))
+        agency = ask_agency(client)
+        cards = client.run(read_cards(rosters, invitation.ledger_id))
     if agency not in cards.newest:
         raise MissingData(
             "the node has no card for {agency} that is signed with the agency's current root key: ask "
@@ -116,7 +117,8 @@ def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]
         if answer.problem.status != HTTPStatus.NOT_FOUND:
             raise
         return "unknown" if answer.problem.code == "node.entry" else None  # release 0.1.0 lacks the route
-    agency, leaf = node.target.agency, parse_leaf(parse_proof(receipt).extra or b"")
+    agency = node.target.agency
+    leaf = parse_leaf(parse_proof(receipt).extra or b"")
     yield from prove_place(receipt, leaf.header.entry_id, agency, node.cards)
     if own_violations(leaf, is_signed=is_signature(*leaf.entry.signed_message)):
         return None

@@ -45,7 +45,8 @@ def find_suspect_entries(
 ) -> SuspectEntries:
     """Read the public log at the agency's node; raise a `LedgerError` if that fails. Needs no secret."""
     start: Place | None = None
-    end, count = Place(1, 0), 0
+    end = Place(1, 0)
+    count = 0
     with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)

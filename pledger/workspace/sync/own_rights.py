@@ -63,7 +63,8 @@ def peek_own_rights(
 
 
 def _own_among(keys: Iterable[StaffKey], session: Session) -> tuple[StaffKey, ...]:
-    own_key, unit = session.signer.public_key, session.workspace.settings.unit
+    own_key = session.signer.public_key
+    unit = session.workspace.settings.unit
     return tuple(granted for granted in keys if granted.key == own_key and granted.unit == unit)
 
 

@@ -128,7 +128,8 @@ class Cards:
 
         The log's own agency may have had another witness key before a repair.
         """
-        era_keys, newest = self.eras.get(str(origin)), self.newest.get(origin.agency)
+        era_keys = self.eras.get(str(origin))
+        newest = self.newest.get(origin.agency)
         if era_keys is None or (newest is not None and newest.origin == str(origin)):
             return dict(self.newest)
         return {**self.newest, origin.agency: era_keys.card}

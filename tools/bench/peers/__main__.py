@@ -63,7 +63,8 @@ def main(words: list[str]) -> None:
 
 def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]:
     """Yield the lines for copying, verifying, and appending single entries and class lists."""
-    count, few = ENTRIES[size], APPENDED[size]
+    count = ENTRIES[size]
+    few = APPENDED[size]
     here = [peer for peer in (HYPERCORE, SSB) if _is_ready(peer, scratch, count)]
     for name in ("replicating", "appending"):
         (scratch / name).mkdir()
@@ -87,7 +88,8 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
     school = stack.enter_context(appending.serving(scratch / "appending"))
     for peer in here:
         yield _beside("append", partial(school.append, few), peer.append(few))
-    lists, length = LISTS[size], appending.LIST_RECORDS
+    lists = LISTS[size]
+    length = appending.LIST_RECORDS
     for peer in here:
         name = f"store class lists of {length} records durably"
         line = _beside(name, partial(school.append_lists, lists), peer.append_lists(lists, length))
