@@ -85,9 +85,7 @@ def take_map(value: Json, path: str) -> dict[str, Json]:
 def take_members(
     value: Json, path: str, required: Sequence[str], optional: Sequence[str] = ()
 ) -> dict[str, Json]:
-    """Check that ``value`` is an object with all ``required`` keys and no unknown keys, and return the
-    object.
-    """
+    """Return ``value``, which must be an object with all ``required`` keys and no unknown keys."""
     members = take_map(value, path)
     for key in members:
         if key not in required and key not in optional:
@@ -114,9 +112,7 @@ def take_list(value: Json, path: str) -> list[Json]:
 
 
 def take_set(value: Json, path: str, known: Sequence[str]) -> tuple[str, ...]:
-    """Check that ``value`` is a list of different words from ``known``, and return the words in the given
-    order.
-    """
+    """Return the words of ``value`` in their order. It must be a list of different words from ``known``."""
     return tuple(take_word(item, path, known) for item in take_distinct(value, path))
 
 

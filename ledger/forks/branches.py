@@ -110,8 +110,9 @@ class Branches:
         return tuple(reversed(history))
 
     def contains(self, history: History, head: Head) -> bool:
-        """Return whether ``history`` contains the state ``head``; raise `MissingData` if leaves are
-        missing.
+        """Return whether ``history`` contains the state ``head``.
+
+        Raise `MissingData` if leaves are missing.
         """
         place = bisect_left(history, head.era, key=_era)
         if place == len(history) or history[place].era != head.era:
@@ -158,8 +159,9 @@ class Branches:
         return Head(branch.head.era, size, self._root_of(branch, size))
 
     def covers(self, closed: Head, head: Head) -> bool:
-        """Return whether the log state ``closed`` equals or continues the state ``head`` in the same era;
-        False if no known branch contains ``closed``.
+        """Return whether the log state ``closed`` equals or continues ``head`` in the same era.
+
+        Return False if no known branch contains ``closed``.
         """
         is_known = head == closed or self.holding(closed) is not None
         return is_known and head.era == closed.era and self.contains((closed,), head)
@@ -174,7 +176,7 @@ class Branches:
         A binary search suffices, because equal Merkle roots mean equal leaves.
         """
         sizes = range(1, min(one.size, two.size) + 1)
-        return bisect_left(sizes, True, key=lambda size: self._root(one, size) != self._root(two, size))
+        return bisect_left(sizes, x=True, key=lambda size: self._root(one, size) != self._root(two, size))
 
     def branch_with(self, head: Head) -> BranchReader:
         """Return a branch that contains the log state ``head``; raise `MissingData` if there is none."""

@@ -295,8 +295,7 @@ def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[b
 
 
 def _check_leaves(value: list[Any], index: int) -> None:
-    """Raise `VerificationError` unless the histories differ at leaf ``index``, and are equal before this
-    leaf.
+    """Raise `VerificationError` unless leaf ``index`` is the first in which the histories differ.
 
     Both leaves lie under the roots of their notes, and the hashes to the left of both paths are equal.
     """
@@ -361,9 +360,7 @@ def _read_card(side: list[Any]) -> Card:
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
-    """Raise `VerificationError` unless a root key signed both first leaves of an era, with different log
-    keys.
-    """
+    """Raise `VerificationError` unless a root key signed both openings of an era, with different log keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
         raise VerificationError(
@@ -442,8 +439,8 @@ def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tupl
 
 
 def accused_key(evidence: Sequence[bytes]) -> str:
-    """Return which key signed two histories: "root key" if any evidence shows that, else "log key"; "" if
-    there is no evidence.
-    """
+    """Return which key signed two histories: "root key", "log key", or "" if there is no evidence."""
     kinds = {parse_evidence(piece).kind for piece in evidence}
-    return "root key" if "opening" in kinds else "log key" if kinds else ""
+    if not kinds:
+        return ""
+    return "root key" if "opening" in kinds else "log key"

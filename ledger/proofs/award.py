@@ -30,8 +30,9 @@ def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
 
 
 def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequence[Roster]) -> None:
-    """Raise `VerificationError` unless the agency's node signed the award, and its issuer name and
-    explanation match a roster.
+    """Raise `VerificationError` unless the agency's node signed the award.
+
+    The issuer's name and the explanation must also match a roster.
 
     ``system_keys`` are those of all cards of the record's agency. ``rosters`` are all versions, so an award
     stays valid after the agency's title or the kind's explanation has changed.

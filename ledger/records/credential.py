@@ -1,5 +1,4 @@
-"""Signs awards as W3C Verifiable Credentials 2.0, in the form of Open Badges 3.0, for wallets and other
-verifiers.
+"""Signs awards for wallets and other verifiers, as Open Badges 3.0 (W3C Verifiable Credentials 2.0).
 
 A credential is a JSON-LD document. The signature covers the document's RDF statements (cryptosuite
 ``eddsa-rdfc-2022``). The credentials use only a few terms, and `_TERMS` says how each term is written in RDF,

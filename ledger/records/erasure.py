@@ -177,8 +177,9 @@ def _proven_misfiled(confirmation: Envelope, copies: Mapping[bytes, Copy]) -> se
 def _checked_portfolio(
     pseudonym: bytes, records: Sequence[Record], known: Knowledge, copies: Mapping[bytes, Copy]
 ) -> PortfolioRecords:
-    """Return the family's keys and requests in a proof of erasure; raise `LedgerError` unless signatures
-    justify each record.
+    """Return the family's keys and requests in a proof of erasure.
+
+    Raise `LedgerError` unless signatures justify each record.
     """
     for record in records:
         _check_form(record, pseudonym, known.record_schema)
@@ -222,9 +223,7 @@ def _in_order(records: Iterable[Record], copies: Mapping[bytes, Copy]) -> list[R
 def _proven_erased(
     held: PortfolioRecords, known: Knowledge, copies: Mapping[bytes, Copy], today: datetime.date
 ) -> set[bytes]:
-    """Return the copies that the holders of all slips with full rights asked to erase, once the last deadline
-    has passed.
-    """
+    """Return the copies that all holders of full rights asked to erase, once the last deadline has passed."""
     records = [copy.record for copy in copies.values()]
     own = PortfolioRecords(
         record_schema=known.record_schema,
@@ -251,8 +250,9 @@ def _proven_erased(
 
 
 def _is_asked_after(act: Record, record: Record, copies: Mapping[bytes, Copy], known: Knowledge) -> bool:
-    """Return whether the erasure request ``act`` is no older than ``record``, nor than the last time that an
-    erasure of this record was cancelled.
+    """Return whether the erasure request ``act`` is no older than ``record``.
+
+    It must also be no older than the last cancellation of this record's erasure.
 
     While a request is in force, the node accepts no new record of its kinds, except a withdrawal.
     """

@@ -127,8 +127,7 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
 
 
 def _open_slip(asked: Envelope, _: PortfolioRecords, key: Record | None) -> RequestedRecord | None:
-    """Build the record by which a family activates a printed access slip: a key that the family chose
-    replaces the printed key.
+    """Build the record that activates a slip: a key that the family chose replaces the printed key.
 
     Return None for invalid arguments, and for an unopened slip after the end of its school year.
     """

@@ -26,9 +26,7 @@ _STOPS = ("consent_withdrawal", "restriction", "objection", "request")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirstPlace:
-    """The context of a record on its original branch, before a fork's repair moved it: the pupil's portfolio,
-    the author and the day.
-    """
+    """The portfolio, author and day of a record on its original branch, before a repair moved it."""
 
     portfolio: Portfolio
     author: RecordAuthor

@@ -64,8 +64,9 @@ records is destroyed."""
 
 
 def request_fault(record: Record, held: PortfolioRecords) -> str:
-    """Return why the signed request attached to a record does not justify the record (bad signature,
-    different content, used before, unconfirmed); "" if the request is good.
+    """Return why the signed request in a record does not justify the record, or "" if it does.
+
+    The request may have a bad signature, say something else, have been used before, or lack its confirmation.
 
     The request can be from a family or from staff. `NEEDS_CONFIRMATION` means that nothing else is wrong.
     """
@@ -87,6 +88,13 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
     )
     if not is_said:
         return Sentence("the record does not match the request that staff signed")
+    if conflict := _conflict_with_earlier_acts(record, first, held):
+        return conflict
+    return NEEDS_CONFIRMATION if second is None and needs_confirmation(first, act.kind, act.fields) else ""
+
+
+def _conflict_with_earlier_acts(record: Record, first: Envelope, held: PortfolioRecords) -> str:
+    """Return how a staff request repeats an earlier act, or withdraws one that it may not; "" if neither."""
     others = [(other, asked) for other, asked in held.acts() if other.hash != record.hash]
     if any(asked.id == first.id for _, asked in others):
         return Sentence("this staff request has already been used for another record")
@@ -99,12 +107,13 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
             "slip is lost, cancel the slip first",
             slip_number(held.asker_of(taken_back)),
         )
-    return NEEDS_CONFIRMATION if second is None and needs_confirmation(first, act.kind, act.fields) else ""
+    return ""
 
 
 def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:
-    """Build the record that the signed staff request ``first`` asks for on a family's behalf: to enter a
-    paper form, or to register or cancel a printed access slip.
+    """Build the record that the signed staff request ``first`` asks for on a family's behalf.
+
+    The request enters a paper form, or registers or cancels a slip.
 
     ``second`` is the colleague's confirmation. The record has the date of the last signature. Raises
     `Malformed` if no record can be made, with the reason.

@@ -205,8 +205,9 @@ class PortfolioRecords:
         return replace(self, live=self.known, ended={}, original=self)
 
     def keys(self) -> dict[bytes, Record]:
-        """Map each public key with which the family can now access this portfolio to the record that
-        registered the key. Stolen keys are left out.
+        """Map each public key that now opens this portfolio to the record that registered the key.
+
+        Stolen keys are left out.
         """
         records = self.live_of(KEY_KIND)
         return {

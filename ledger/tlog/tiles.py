@@ -215,8 +215,9 @@ def first_difference(ours: HashReader, our_size: int, theirs: HashReader, their_
 
 
 def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes, bytes] | None) -> None:
-    """Raise `Malformed` if the lists differ in length, `VerificationError` if they do not hash to the
-    ``parents``.
+    """Raise `VerificationError` unless the children hash to the ``parents``.
+
+    Raise `Malformed` if the lists differ in length.
     """
     if len(left) != len(right):
         raise Malformed(

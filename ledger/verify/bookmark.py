@@ -56,8 +56,9 @@ def state_at(bookmark: Bookmark, rosters: Sequence[Roster]) -> ChainState:
 
 
 def _records_in_force(authority: Authority) -> Iterator[tuple[Place, bytes, Governance]]:
-    """Yield (position, author, record) for the roster adoptions, cards, grants and revocations, in this
-    order. The author is empty where no rule needs it.
+    """Yield (position, author, record) for the adoptions, cards, grants and revocations, in this order.
+
+    The author is empty where no rule needs it.
     """
     yield from ((placed.place, b"", placed.adopt) for placed in authority.adopts)
     yield from ((placed.place, placed.author, placed.card) for placed in authority.cards)

@@ -29,9 +29,12 @@ from ledger.tlog.tiles import Tile, bundles_of, decode_bundle
 
 _HEAD = b"\x96\x01\xc4\x20"
 """The first bytes of a leaf: an array of six items, version 1, and the length of ``prev``, 32 bytes."""
-_LONG, _SIGNATURE, _NO_BODIES = 0xCE, b"\xc4\x40", 0x90
-"""The bytes before an hour of four bytes, the bytes before a signature, and the last byte: an empty list of
-bodies."""
+_LONG = 0xCE
+"""The byte before an hour of four bytes."""
+_SIGNATURE = b"\xc4\x40"
+"""The bytes before a signature."""
+_NO_BODIES = 0x90
+"""The last byte of a private leaf: an empty list of bodies."""
 _LEAST_BYTES = 144
 """Lower bound for the length of a leaf: head 4, ``prev`` 32, hour 5, lengths 2 + 2, signature 64, empty
 bodies 1, and at least 34 bytes of header."""
@@ -94,31 +97,27 @@ def judge_plain_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
 
     The leaves need not be a whole bundle.
     """
-    if any(
-        len(raw) <= _LEAST_BYTES
-        or not raw.startswith(_HEAD)
-        or raw[36] != _LONG
-        or raw[-67:-65] != _SIGNATURE
-        or raw[-1] != _NO_BODIES
-        for raw in raws
-    ):
+    if not _have_plain_form(raws):
         return None
+
     heads = [raw[41:-99] for raw in raws]
-    headers = {head: _parse_prefixed_header(head) for head in set(heads)}
-    known = [header for header in headers.values() if header is not None]
+    headers = _headers_of_one_log(set(heads))
+    if headers is None:
+        return None
+
     hashes = [sha256(b"\x00" + raw).digest() for raw in raws]
     hours = [raw[37:41] for raw in raws]
-    if len(known) < len(headers) or not _are_linked(raws, hashes, hours):
+    if not _are_linked(raws, hashes, hours):
         return None
-    first = known[0]
-    if any((header.ledger_id, header.agency) != (first.ledger_id, first.agency) for header in known):
-        return None
-    keys = {head: header.author for head, header in headers.items() if header is not None}
-    counts = {head: header.records_count for head, header in headers.items() if header is not None}
+
+    keys = {head: header.author for head, header in headers.items()}
     texts = [DOMAIN + raw[43:-67] for raw in raws]
     signed = zip(map(keys.__getitem__, heads), texts, [raw[-65:-1] for raw in raws], strict=True)
     if not all(verify_many(list(signed))):
         return None
+
+    first = headers[heads[0]]
+    counts = {head: header.records_count for head, header in headers.items()}
     return PlainLeaves(
         width=len(raws),
         prev=raws[0][4:36],
@@ -132,6 +131,30 @@ def judge_plain_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
         entry_ids=b"".join([sha256(text).digest() for text in texts]),
         records=sum(map(counts.__getitem__, heads)),
     )
+
+
+def _have_plain_form(raws: Sequence[bytes]) -> bool:
+    """Return whether all leaves have the fixed bytes of a private leaf at the usual places."""
+    return all(
+        len(raw) > _LEAST_BYTES
+        and raw.startswith(_HEAD)
+        and raw[36] == _LONG
+        and raw[-67:-65] == _SIGNATURE
+        and raw[-1] == _NO_BODIES
+        for raw in raws
+    )
+
+
+def _headers_of_one_log(heads: set[bytes]) -> dict[bytes, Header] | None:
+    """Parse each header; return None if one is invalid, or if they name different ledgers or agencies."""
+    headers = {}
+    for head in heads:
+        header = _parse_prefixed_header(head)
+        if header is None:
+            return None
+        headers[head] = header
+    logs = {(header.ledger_id, header.agency) for header in headers.values()}
+    return headers if len(logs) == 1 else None
 
 
 def _are_linked(raws: Sequence[bytes], hashes: list[bytes], hours: list[bytes]) -> bool:

@@ -3,8 +3,8 @@
 This module combines what other modules judge (``ledger.governance.roster``, ``ledger.verify.log`` over
 ``ledger.log.state``, ``ledger.governance.quorum``). It has no rules of its own, and must not import keys or
 hash functions. It needs little memory: a single bundle of 256 entries at a time, and the names of all files.
-Entry ids go to a temporary file (`ledger.verify.log`). No length in the input is trusted. Each file of the
-tree is compared with the leaves, or a warning says that the file was not read.
+Entry ids go to a temporary file (`ledger.verify.entry_index`). No length in the input is trusted. Each file
+of the tree is compared with the leaves, or a warning says that the file was not read.
 
 The verifier cannot prove that nothing newer exists: it judges only the files that it gets.
 """
@@ -37,8 +37,9 @@ from ledger.tlog.note import Note
 from ledger.tlog.tiles import TILE_WIDTH, Tile
 from ledger.verify import report
 from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
+from ledger.verify.agency_tree import AgencyTree
+from ledger.verify.entry_index import Scratch
 from ledger.verify.fast_path import JudgeAhead, judge_later
-from ledger.verify.log import Scratch
 from ledger.verify.references import outdated_logs
 from ledger.verify.report import PROBLEMS_MAX, Check, Level, LogProblem, Report
 from ledger.verify.rosters import read_rosters, unchecked_signatures
@@ -156,7 +157,9 @@ def _report(
         repairs=tuple(repair for agency in agencies for repair in agency.repairs()),
         voted_away=tuple(state for agency in agencies for state in agency.voted_away()),
         false_cosignatures=tuple(
-            sorted(file for agency in agencies for log in agency.logs for file in log.false_cosignatures)
+            sorted(
+                file for agency in agencies for log in agency.logs for file in log.cosignatures.false_files
+            )
         ),
     )
 
@@ -167,10 +170,10 @@ def open_agencies(
     rosters: list[Roster],
     check_signatures: VerifyMany,
     progress: Progress = quiet,
+    *,
     wanted: tuple[str, ProofTarget] | None = None,
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
-    *,
     reads_all: bool = False,
 ) -> list[AgencyVerifier]:
     """Return a verifier for each agency that the roster versions name, in their order.
@@ -191,17 +194,20 @@ def open_agencies(
     by_hash = {roster.hash: roster for roster in rosters}
     return [
         AgencyVerifier(
-            source=source,
+            tree=AgencyTree(
+                source=source,
+                first=Origin(rosters[0].ledger, agency),
+                rosters=rosters,
+                limits=RosterLimits(rosters, membership),
+                places=None if names is None else places.get(agency, {}),
+                partials=partials.get(agency, {}),
+            ),
             empty=open_log(ledger_id, Origin(rosters[0].ledger, agency), by_hash),
-            rosters=rosters,
-            limits=RosterLimits(rosters, membership),
             check_signatures=check_signatures,
             progress=progress,
             judge_ahead=judge_ahead,
             scratch=scratch,
-            places=None if names is None else places.get(agency, {}),
             wanted=wanted[1] if wanted and wanted[0] == agency else None,
-            partials=partials.get(agency, {}),
             reads_all=reads_all,
         )
         for agency, membership in members_of(rosters).items()
@@ -237,7 +243,7 @@ def certify_alone(
     outdated, _ = outdated_logs([own, *others], cards)
     for problem in outdated:
         if problem.agency == own.agency:
-            own.undecided.append((own.standing.end.era, violation(problem.code, problem.text)))
+            own.tree.found.undecided.append((own.standing.end.era, violation(problem.code, problem.text)))
     return cards
 
 
@@ -293,8 +299,8 @@ def _paths(names: list[str]) -> list[RosterPath | LogPath]:
 
 def _unread_warnings(names: list[str], rosters: list[Roster], agencies: list[AgencyVerifier]) -> list[str]:
     """Return a warning for each file that the verifier did not read; after 1,000, only their number."""
-    read = {path for agency in agencies for log in agency.logs for path in log.paths_read}
-    read |= {path for agency in agencies for path in agency.paths_read}
+    read = {path for agency in agencies for log in agency.logs for path in log.files.paths_read}
+    read |= {path for agency in agencies for path in agency.tree.paths_read}
     for version in range(1, len(rosters) + 2):
         read |= {format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)}
     unread = [name for name in names if name not in read and not name.endswith("/")]

@@ -40,7 +40,7 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
             "log.unwitnessed",
             Sentence("the witness policy file names {agency}, which is in no version of the roster", name),
         )
-    demanded = named or {name for name, agency in agencies.items() if not agency.limits.is_dropped}
+    demanded = named or {name for name, agency in agencies.items() if not agency.tree.limits.is_dropped}
     problems = list(report.problems)
     warnings = list(report.warnings)
     witnesses = {}
@@ -49,7 +49,7 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
             continue
         if name in demanded:
             problems += problems_of(str(log.origin), _violations(log, policy))
-            warnings = [warning for warning in warnings if warning != log.unchecked_witnesses]
+            warnings = [warning for warning in warnings if warning != log.cosignatures.unchecked_witnesses]
             if names := _witnesses_of(log, policy):
                 witnesses[str(log.origin)] = names
         else:

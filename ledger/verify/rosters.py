@@ -36,8 +36,7 @@ def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
 
 
 def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[Violation]]:
-    """Read and verify the roster versions in ``source``, from version 1 on; return the valid versions, and
-    the violation that stopped the reading, if any.
+    """Return the valid roster versions in ``source``, and the violation that stopped the reading, if any.
 
     The list ends before the first invalid version. So the list is empty if version 1 is invalid.
     """

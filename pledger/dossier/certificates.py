@@ -45,13 +45,13 @@ def audit_offers(copy: Source, write: Write, ledger_id: bytes, offers: Offers, p
         more=more,
     )
     cards = cards_of(found.agencies)
-    for log in (log for agency in found.agencies for log in agency.logs if log.certified.size):
-        transitions = log.certified.transitions
+    for log in (log for agency in found.agencies for log in agency.logs if log.cosignatures.certified.size):
+        transitions = log.cosignatures.certified.transitions
         best = {transition_file(version): note for version, note in transitions.items() if _fits(note, log)}
         best[CERTIFIED_FILE] = next(
             note
             for note in (*log.notes, *more.get(log.origin.agency, ()))
-            if size_of(note) == log.certified.size
+            if size_of(note) == log.cosignatures.certified.size
             and _fits(note, log)
             and is_certified(note, log.state.authority, cards, transitions)
         )

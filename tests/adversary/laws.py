@@ -86,8 +86,10 @@ class Dossier:
         return [problem for problem in self.report.problems if problem.code != "log.level"]
 
     def certified(self, agency: str = LIAR) -> list[State]:
-        logs = (log for log in self.verifiers[agency].logs if log.is_whole and log.certified.size)
-        return [self._truth.state(agency, log.head).at(log.certified.size) for log in logs]
+        logs = (
+            log for log in self.verifiers[agency].logs if log.is_whole and log.cosignatures.certified.size
+        )
+        return [self._truth.state(agency, log.head).at(log.cosignatures.certified.size) for log in logs]
 
     def final(self, agency: str = LIAR) -> list[State]:
         """Return the certified states that no vote has cut off."""

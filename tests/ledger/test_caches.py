@@ -16,7 +16,7 @@ MAY_STAY = {
     "It holds public data: logs, rosters, signatures, school years.": """
         _parse_kept parse_origin _compile_pattern _are_years_in_a_row _is_signature verifier_of
         _parse_short_line _check_checkpoint header_of _parsed _opening_records Standing Roster MovedRecords
-        AgencyFiles CosignatureHistory LogVerifier _double_cosigners HttpSource _is_signature status_routes
+        AgencyFiles CosignatureHistory _double_cosigners HttpSource _is_signature status_routes
         _reconcile_in
     """,
     "It holds schools and staff rights, which are never erased.": "parse_scope mark_of",

@@ -178,7 +178,7 @@ def plan_for(
     }
     seen = log.before.__contains__
     return plan_opening(
-        log.state, branches_of(logs), closes, OpeningTerms(**(fields | terms)), seen, verify_many
+        log.state, branches_of(logs), closes, OpeningTerms(**(fields | terms)), seen, verify_many=verify_many
     )
 
 

@@ -50,7 +50,7 @@ def suspects_of(keys: str, trust: TrustAnchor, origin: Origin) -> SuspectKeys:
     with open_source(keys) as source:
         agencies = open_agencies(source, trust.ledger_id, trust.rosters_in(source), verify_many)
         for agency in agencies:
-            if agency.origin(origin.era) == origin:
+            if agency.tree.origin(origin.era) == origin:
                 agency.run()
                 return agency.standing.suspects(origin.era)
     raise VerificationError("the log {origin} does not belong to any agency in the known rosters", origin)

@@ -16,11 +16,11 @@ from ledger.log.leaf import make_leaf
 from ledger.log.state import ChainState, extend
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
-from ledger.verify import agency
-from ledger.verify import log as log_reader
+from ledger.verify import agency, entry_index
+from ledger.verify.entry_index import EntryIndex, LateIndex
 from ledger.verify.fast_path import extend_plain, judge_bundle, split
 from ledger.verify.ledger import verify
-from ledger.verify.log import EntryIndex, LateIndex, LogVerifier
+from ledger.verify.log import LogVerifier
 from pledger.base.workers import judging_ahead
 from tests.support.big_log import OPENED, plain_log
 from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, seed
@@ -163,7 +163,7 @@ def _entry(raw: bytes) -> Entry:
 def test_the_late_index_finds_repeated_ids_in_the_order_of_the_log(ids: list[bytes], waiting: int) -> None:
     places = [place for place, entry_id in enumerate(ids) if entry_id in ids[:place]]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(log_reader, "_AT_ONCE", waiting)
+        patch.setattr(entry_index, "_AT_ONCE", waiting)
         for most in (len(ids), 1):
             index = LateIndex(BytesIO)
             for start in range(0, len(ids), 3):
@@ -178,7 +178,7 @@ def test_a_late_answer_gives_the_same_report(monkeypatch: pytest.MonkeyPatch) ->
     for raw in (log.leaves[OPENED], log.leaves[-1], grant, log.leaves[OPENED], log.leaves[300]):
         log.leaves.append(make_leaf(_entry(raw), prev=leaf_hash(log.leaves[-1]), received_hour=HOUR + 6).raw)
     log.rebuild()
-    monkeypatch.setattr(log_reader, "_AT_ONCE", 300)
+    monkeypatch.setattr(entry_index, "_AT_ONCE", 300)
     report = verify(MemorySource(log.world.tree()), log.world.ledger_id, scratch=TemporaryFile)
     assert [problem.index for problem in report.problems] == [602, 603, 604, 605, 606]
     monkeypatch.setattr(agency, "LateIndex", lambda scratch: EntryIndex())
