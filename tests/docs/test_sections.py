@@ -1,0 +1,87 @@
+"""The sections of docs/FORMAT.md and docs/PROTOCOL.md are numbered without gaps, and cited ones exist."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from itertools import pairwise
+
+import pytest
+
+from tests.docs.named_tests import DOCUMENTS, ROOT
+
+FOLDERS = ("ledger", "pledger", "node", "cli", "tools", "examples", "tests")
+ENDINGS = {".py", ".js", ".html", ".toml", ".po", ".go"}
+NUMBER = r"\d+(?:\.\d+)?"
+NUMBERS = rf"{NUMBER}(?:(?:,|\s+and|\s+to)\s+{NUMBER})*"
+SECTIONS = rf"(?:[Ss]ections?|[Рр]аздел\w*)\s+({NUMBERS})"
+
+each_document = pytest.mark.parametrize("document", ["FORMAT", "PROTOCOL"])
+
+
+def read(document: str) -> str:
+    return (ROOT / "docs" / f"{document}.md").read_text("utf-8")
+
+
+@cache
+def sections(document: str) -> list[str]:
+    return re.findall(rf"(?m)^#+ ({NUMBER}) ", read(document))
+
+
+def unknown(document: str, citations: list[str]) -> list[str]:
+    """Return the numbers in ``citations`` that are no section of the document."""
+    return [number for number in re.findall(NUMBER, " ".join(citations)) if number not in sections(document)]
+
+
+def citations_of(document: str, text: str) -> list[str]:
+    """Return the sections that a text cites right before the document's name, or later in that sentence."""
+    if document not in text:
+        return []
+    found = re.findall(rf"{SECTIONS}\s+of\s+(?:docs/|\[)?{document}", text)
+    found += re.findall(rf"{document}(?:\.md)? ({NUMBER})", text)
+    for rest in re.findall(rf'(?s){document}\b(.*?)(?=\.[\s"]|\n\n|\||FORMAT|PROTOCOL|$)', text):
+        found += re.findall(SECTIONS, rest)
+    return found
+
+
+@each_document
+def test_the_numbers_begin_at_one_and_have_no_gap(document: str) -> None:
+    assert sections(document)[0] == "1"
+    for before, after in pairwise(sections(document)):
+        section, _, subsection = before.partition(".")
+        assert after in (f"{int(section) + 1}", f"{section}.{int(subsection or 0) + 1}")
+
+
+@each_document
+def test_a_document_has_the_own_sections_that_it_cites(document: str) -> None:
+    """They are cited by the word, in brackets, or in the last column of the limits."""
+    forms = (SECTIONS, rf"\s\(({NUMBER})\)", rf"` \| \d+ \| ({NUMBER}) \|")
+    for form in forms:
+        citations = re.findall(form, read(document))
+        assert citations
+        assert unknown(document, citations) == []
+
+
+@each_document
+def test_each_section_that_a_file_cites_exists(document: str) -> None:
+    sources = [path for folder in FOLDERS for path in (ROOT / folder).rglob("*") if path.suffix in ENDINGS]
+    for path in [*DOCUMENTS, *sources]:
+        assert unknown(document, citations_of(document, path.read_text("utf-8"))) == [], path
+
+
+def test_the_independent_verifier_cites_only_sections_of_the_format() -> None:
+    for path in (ROOT / "tests" / "independent_verifier").glob("*.py"):
+        assert unknown("FORMAT", re.findall(SECTIONS, path.read_text("utf-8"))) == [], path
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{}, section 7.9, specifies it.",
+        "Sections 4.1, 6 and\n7.9 of docs/{}.md",
+        "docs/{}.md has the laws (section 12), and the steps (section 7.9). See section 99 of the RFC.",
+        "[{} 7.9](#anchor)",
+    ],
+)
+def test_a_wrong_citation_is_found(text: str) -> None:
+    assert unknown("FORMAT", citations_of("FORMAT", text.format("FORMAT"))) == ["7.9"]
