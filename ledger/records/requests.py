@@ -2,7 +2,7 @@
 
 A family signs a request. The node writes the record that follows from the request, called an *act*, and
 stores the request in the act's owner part. Everybody who holds the act can therefore check who signed the
-request. PROTOCOL, section 15, specifies the format.
+request. PROTOCOL, section 5, specifies the format.
 """
 
 from __future__ import annotations

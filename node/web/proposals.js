@@ -1,4 +1,4 @@
-// Sends proposals to the school's desk, shows what became of them, and takes them back (PROTOCOL.md, "Proposals").
+// Sends proposals to the school's desk, shows what became of them, and takes them back (PROTOCOL.md, section 11).
 
 /* global Wrong -- frame.js */
 /* global done, sure, to -- navigation.js */

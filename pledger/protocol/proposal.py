@@ -14,7 +14,7 @@ A clerk sends::
     mute       {is_muted, pseudonym, slip}      take no proposals from this slip, or take them again
 
 The node cannot read ``sealed``. It says which pupil a proposal is about, because it knows who sent it.
-PROTOCOL.md, "Proposals", has the states and the limits.
+PROTOCOL.md, section 11, has the states and the limits.
 """
 
 from __future__ import annotations
