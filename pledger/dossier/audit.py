@@ -21,7 +21,7 @@ from pledger.dossier.histories import read_branch
 from pledger.dossier.snapshot import snapshot_of
 
 
-def verify_place(place: str, ledger_id: bytes, level: Level, **options: Any) -> Report:
+def verify_place(place: str, ledger_id: bytes, level: Level | None, **options: Any) -> Report:
     """Verify all logs at ``place``, and return the report of `audit_place`."""
     with audit_place(place, ledger_id, level, **options) as found:
         return found.report
