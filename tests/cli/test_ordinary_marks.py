@@ -71,9 +71,12 @@ def test_a_final_mark_stands_beside_the_mark_of_the_year(tmp_path: Path, nodes: 
     clerk = school(tmp_path, nodes, default_schema_json())
     take(clerk, *DIARY, "marks=C-E,G", "term:G=final")
     sheet = tmp_path / "sheet.xlsx"
-    heading = ("--year=2026/2027", "--term=final", "--scale=ru5", "--class=10A", "--subject=Химия")
-    clerk.type("marksheets", "save", *heading, "-o", sheet)
-    sheet.write_bytes(filled_in(sheet.read_bytes(), {"Neverly Tom": 3}))
+    with unlocked_office(clerk.home) as office:
+        office.get("classes")
+        office.follow("Marksheets for teachers")
+        office.fill("Other subjects, one per line", "Химия")
+        office.press("Save the marksheets", term="final", scale="ru5")
+        sheet.write_bytes(filled_in(office.saved, {"Neverly Tom": 3}))
     clerk.type("import", sheet, "--yes")
     assert marks(clerk) == {
         *(f"p0 Химия {mark}" for mark in ("q1 4", "q2 4", "year 4", "final 5")),

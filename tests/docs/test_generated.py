@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pledger
-from tests.support.advised_options import listed_commands
+from tests.support.advised_options import all_commands
 from tests.support.source_texts import ROOT
 from tools.reference.generated import documents
 
@@ -20,6 +20,6 @@ def test_no_generated_document_is_stale() -> None:
 
 
 def test_the_references_have_each_command_and_each_public_name() -> None:
-    commands = {f"pledger {path}" for path in listed_commands() if path}
+    commands = {f"pledger {path}" for path in all_commands() if path}
     assert commands <= headings("COMMANDS.md") & headings("COMMANDS.ru.md")
     assert {*pledger.__all__, "Workspace.append"} <= headings("REFERENCE.md")

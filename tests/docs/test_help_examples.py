@@ -19,20 +19,16 @@ import pytest
 
 from cli.main import pledger
 from node.directory.stored_passphrase import read_stored_passphrase
-from tests.support.advised_options import listed_commands
+from tests.support.advised_options import all_commands
 from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.memory_ledger import key
 from tests.support.new_users import LAST_DAY, NewUser
 
-COMMANDS = {path: found for path, found in listed_commands().items() if not isinstance(found, click.Group)}
+COMMANDS = {path: found for path, found in all_commands().items() if not isinstance(found, click.Group)}
 COMMANDS["repair"] = pledger.commands["repair"]
 GROUPS = {
     "school": [],
-    **{
-        name: []
-        for name, made in pledger.commands.items()
-        if isinstance(made, click.Group) and not made.hidden
-    },
+    **{name: [] for name, made in pledger.commands.items() if isinstance(made, click.Group)},
 }
 for path in COMMANDS:
     GROUPS.get(path.split()[0], GROUPS["school"]).append(path)

@@ -40,7 +40,7 @@ def missing(text: str) -> Iterator[str]:
         for place, name in enumerate(names, 1):
             if not isinstance(made, click.Group):
                 break
-            if name not in made.commands or made.commands[name].hidden:
+            if name not in made.commands:
                 yield from [] if PROSE.fullmatch(name) else [" ".join(names[:place])]
                 break
             made = made.commands[name]
@@ -50,7 +50,6 @@ def missing(text: str) -> Iterator[str]:
 
 def test_no_file_names_a_command_that_was_removed() -> None:
     found = {path.relative_to(ROOT).as_posix(): set(missing(path.read_text("utf-8"))) for path in FILES}
-    del found["cli/commands/school/marksheets.py"]  # a hidden command has its own help
     assert {name: commands for name, commands in found.items() if commands} == {}
 
 
@@ -61,9 +60,7 @@ def test_no_file_names_a_command_that_was_removed() -> None:
         ("With `staff undo` it is as before.", ["staff undo"]),
         ("pledger\n    staff undo takes it back", ["staff undo"]),
         ("Type pledger outbox list --undo.", ["outbox list --undo"]),
-        ("Type pledger staff backup.", ["staff backup"]),
-        ("Type pledger marksheets save.", ["marksheets"]),
-        ("Type pledger portfolio --shared.", ["portfolio --shared"]),
+        ("Type pledger node run --passphrase-file.", ["node run --passphrase-file"]),
         ("pledger alone says what to do; `pledger outbox list --help` says more", []),
     ],
 )

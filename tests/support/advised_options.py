@@ -12,7 +12,6 @@ from cli.main import pledger
 _MENTION = re.compile(
     r"(?P<end>[;)\x22\n]|\.(?= ))|\bpledger(?P<words>(?: [a-z][a-z-]*)+)|(?<![\w-])(?P<option>--[a-z][a-z-]*)"
 )
-_OLD_NAME = re.compile("the next release will remove [^.]*")
 
 
 def command_of(words: Sequence[str]) -> click.Command:
@@ -33,7 +32,7 @@ def listed_options(command: click.Command) -> set[str]:
 def unknown_options(command: click.Command, text: str) -> Iterator[str]:
     """Yield the options in a text that neither the command nor a command named before them has."""
     named = command
-    for mention in _MENTION.finditer(_OLD_NAME.sub("", text)):
+    for mention in _MENTION.finditer(text):
         if mention["words"]:
             named = command_of(mention["words"].split())
         elif mention["end"]:
@@ -48,10 +47,3 @@ def all_commands(command: click.Command = pledger, path: str = "") -> dict[str, 
     for name, below in command.commands.items() if isinstance(command, click.Group) else ():
         found |= all_commands(below, f"{path} {name}".strip())
     return found
-
-
-def listed_commands() -> dict[str, click.Command]:
-    """Return the part of `all_commands` that the help lists."""
-    commands = all_commands()
-    hidden = tuple(f"{path} " for path, found in commands.items() if found.hidden)
-    return {path: found for path, found in commands.items() if not f"{path} ".startswith(hidden)}

@@ -8,7 +8,7 @@ from functools import cache
 from tools import texts
 
 OF_OPERATORS = re.compile(
-    "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|old_commands|repair|roster)"
+    "cli/commands/(agency/(agency|agency_prompts|backup|forks|node|repair|roster)"
     "|agency/(card|repair|roster)_steps"
     "|auditor/(export|fork_verdict|verify)|start/demo[a-z_]*)[.]py"
 )

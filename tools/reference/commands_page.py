@@ -57,8 +57,7 @@ def _command(path: str, command: click.Command, language: Language) -> Iterator[
     yield from _usage(path, command, texts, language) if command.epilog else texts
     if isinstance(command, click.Group):
         for name, below in command.commands.items():
-            if not below.hidden:
-                yield from _command(f"{path} {name}", below, language)
+            yield from _command(f"{path} {name}", below, language)
 
 
 def _usage(path: str, command: click.Command, texts: list[str], language: Language) -> Iterator[str]:

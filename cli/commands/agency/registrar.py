@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.terminal import output
-from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
     HEX32,
     ISO_DATE,
@@ -42,6 +41,7 @@ from cli.terminal.options import (
     is_typed,
     node_passphrase_option,
     now,
+    refuse_workspace_passphrase,
     unit_of,
     unit_options,
     yes_option,
@@ -442,8 +442,9 @@ def list_command(
     """
     is_staff = is_typed("home") or is_present(home / KEY_FILE) or not is_present(directory)
     if is_typed("directory") or node_passphrase_file or not is_staff:
-        file = node_passphrase_file or old_passphrase_file(passphrase_file, NODE_PASSPHRASE_OPTION)
-        _list_grants(directory=directory, home=home, passphrase_file=file, **typed)
+        if node_passphrase_file is None:
+            refuse_workspace_passphrase(NODE_PASSPHRASE_OPTION)
+        _list_grants(directory=directory, home=home, passphrase_file=node_passphrase_file, **typed)
     else:
         _list_grants(directory=None, home=home, passphrase_file=passphrase_file, **typed)
 

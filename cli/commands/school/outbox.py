@@ -168,7 +168,7 @@ def _try_to_send(
 def _remind_of_notes(session: Session) -> None:
     """Remind the user to destroy notes about records that a family no longer shares, if the nodes answer."""
     try:
-        output.remark(*map(destroy_reminder, fetch_ended_shares(session)[0]))
+        output.remark(*map(destroy_reminder, fetch_ended_shares(session)))
     except DamagedWorkspace as error:  # the entries are sent, and their result must still be shown
         output.remark(say("warning: {warning}", output.text_of(error)))
 

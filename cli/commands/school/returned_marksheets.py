@@ -1,8 +1,8 @@
-"""Signs returned marksheets in the terminal, for ``pledger import``."""
+"""Signs a returned marksheet in the terminal, for ``pledger import``."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
 from cli.commands.school.differences import correct_and_report, difference_parts
@@ -19,10 +19,10 @@ from pledger.workspace.recording.plan import record_plan
 from pledger.workspace.sync.session import Session
 
 
-def sign_returned(session: Session, files: Sequence[ImportedFile], options: SigningOptions) -> None:
-    """Show the marks in some files, sign them after a confirmation, and end the command."""
+def sign_returned(session: Session, file: ImportedFile, options: SigningOptions) -> None:
+    """Show the marks in a file, sign them after a confirmation, and end the command."""
     preview = preview_marksheets(
-        session, files, offline=options.offline, dry_run=options.dry_run, again=options.again
+        session, [file], offline=options.offline, dry_run=options.dry_run, again=options.again
     )
     if options.correct:
         correct_and_report(session, preview.differences, options)
@@ -33,11 +33,9 @@ def sign_returned(session: Session, files: Sequence[ImportedFile], options: Sign
     value = {"records": len(plan.drafts), "left_out": [cell_problem(problem) for problem in problems]}
     errors = (RowsLeftOut(problems),) if problems else ()
     if problems and not options.skip_bad:
-        names = dict.fromkeys(problem.file for problem in problems)
-        refusals = (ListRefused([problem for problem in problems if problem.file == name]) for name in names)
         advice = [say("To sign the other marks, add --skip-bad.")] if plan.drafts else []
         parts += [say("Nothing was signed."), *advice]
-        output.show_answer(Answer(value=value, parts=tuple(parts), errors=tuple(refusals)))
+        output.show_answer(Answer(value=value, parts=tuple(parts), errors=(ListRefused(problems),)))
     if options.dry_run:
         output.show_answer(Answer(value=value, parts=(*parts, say("Nothing was signed.")), errors=errors))
     was_shown = confirm_plan(plan, parts, yes=options.yes)

@@ -11,7 +11,6 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
     ADDRESS,
     OUTPUT_FILE,
@@ -23,6 +22,7 @@ from cli.terminal.options import (
     passphrase_option,
     recovery_passphrase_option,
     refuse_options,
+    refuse_workspace_passphrase,
     root_key_option,
     unit_of,
     unit_options,
@@ -143,11 +143,14 @@ def join(
         yes=yes,
     )
     if recovery:
-        file = recovery_passphrase_file or old_passphrase_file(passphrase_file, "--recovery-passphrase-file")
+        if recovery_passphrase_file is None:
+            refuse_workspace_passphrase("--recovery-passphrase-file")
         if target:
-            join_dialog.write_recovery_key(target, AgencyOptions(**typed), file)
+            join_dialog.write_recovery_key(target, AgencyOptions(**typed), recovery_passphrase_file)
         else:
-            join_dialog.join_as_recovery_holder(parse_invitation(invitation), AgencyOptions(**typed), file)
+            join_dialog.join_as_recovery_holder(
+                parse_invitation(invitation), AgencyOptions(**typed), recovery_passphrase_file
+            )
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)

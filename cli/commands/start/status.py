@@ -20,7 +20,6 @@ from cli.commands.start.status_section import (
     parse_status,
 )
 from cli.terminal import output
-from cli.terminal.old_names import old_passphrase_file
 from cli.terminal.options import (
     NODE_PASSPHRASE_OPTION,
     both_passphrase_options,
@@ -29,6 +28,7 @@ from cli.terminal.options import (
     home_option,
     is_typed,
     now,
+    refuse_workspace_passphrase,
 )
 from cli.terminal.steps import next_steps, step_lines, steps_value
 from cli.wording.answer import Part
@@ -68,7 +68,7 @@ def status(
         passphrase = read_passphrase(os.environ, passphrase_file)
         found["workspace"] = (say("Staff workspace {path}", home), *_workspace_status(home, passphrase))
     elif node_passphrase_file is None:
-        node_passphrase_file = old_passphrase_file(passphrase_file, NODE_PASSPHRASE_OPTION)
+        refuse_workspace_passphrase(NODE_PASSPHRASE_OPTION)
     if is_present(directory) or is_typed("directory"):
         from cli.commands.start.agency_status import agency_status
 

@@ -172,46 +172,22 @@ def asked_before(session: Session) -> list[AnsweredQuery]:
     return list(QUERIES.read(session.store))
 
 
-def fetch_ended_shares(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
+def fetch_ended_shares(session: Session) -> list[AnsweredQuery]:
     """Ask the nodes for each query whether the family has ended the sharing.
 
-    Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
-    requests.
+    Returns the ended queries. A node that does not answer does not stop the other requests.
     """
     queries = asked_before(session)
-    faults = list[LedgerError]()
     today = session.now().date().isoformat()
     for place, asked in enumerate(queries):
         if not asked.ended:
             try:
                 answer = _ask(session, asked.agency, bytes.fromhex(asked.share), "ended")
                 queries[place] = replace(asked, ended=_end_day_in(answer), checked=today)
-            except LedgerError as error:
-                faults.append(error)
+            except LedgerError:
+                continue  # the office shows `checked`, the day of the node's last answer
     QUERIES.write(session.store, queries)
-    return [asked for asked in queries if asked.ended], faults
-
-
-def report_destroyed_by_number(session: Session, ending: str) -> AnsweredQuery:
-    """Tell the node, and so the family, that staff have destroyed their notes on records that were shared.
-
-    ``ending`` is the family's sharing number, or its last digits. Raises `Usage` if no query fits, or if the
-    sharing has not ended.
-    """
-    digits = re.sub("[^0-9]", "", ending)
-    ledger_id = session.workspace.ledger_id
-    matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
-    if len(digits) > _ENDING:  # another family's number may end in the same digits
-        matches = [
-            asked for asked in matches if asked.share == share_of(digits, ledger_id, asked.agency).hex()
-        ]
-    if not matches:
-        raise Usage(
-            "no shared records were viewed on this computer with an access number that ends in {ending}",
-            ending,
-        )
-    report_destroyed(session, matches)
-    return matches[0]
+    return [asked for asked in queries if asked.ended]
 
 
 def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None:

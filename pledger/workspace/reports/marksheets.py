@@ -92,10 +92,8 @@ def numbered(names: Iterable[str]) -> Iterator[str]:
         yield name if seen[name] == 1 else f"{name} ({seen[name]})"
 
 
-def format_marksheets(
-    session: Session, view: WorkspaceView, headings: Sequence[Heading], *, is_archive: bool
-) -> RecordFile:
-    """Return a ZIP archive with a workbook for each heading, or else the workbook of the only heading.
+def format_marksheets(session: Session, view: WorkspaceView, headings: Sequence[Heading]) -> RecordFile:
+    """Return the workbook of a single heading, or a ZIP archive with the workbooks of several.
 
     Raises `ListRefused` for a subject that no record can have.
     """
@@ -114,9 +112,8 @@ def format_marksheets(
             marks = [value_text("value", str(mark), {"scale": PASS_FAIL}) for mark in marks]
         names = [view.name_of(pupil) for pupil in pupils]
         workbooks.append(format_marksheet(title, format_seal(heading, title, owner), names, marks))
-    if not is_archive:
-        [workbook] = workbooks
-        return RecordFile(data=workbook, hashes=())
+    if len(workbooks) == 1:
+        return RecordFile(data=workbooks[0], hashes=())
     stems = (
         file_stem(heading.class_name, heading.subject, heading.term, heading.year) for heading in headings
     )

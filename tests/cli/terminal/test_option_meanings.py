@@ -55,7 +55,7 @@ SHOWN = [
     param
     for command in all_commands().values()
     for param in command.params
-    if isinstance(param, click.Option) and not (param.hidden or command.hidden)
+    if isinstance(param, click.Option) and not param.hidden
 ]
 
 

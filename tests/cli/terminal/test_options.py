@@ -13,10 +13,10 @@ from click.testing import CliRunner, Result
 from cli.main import pledger
 from cli.terminal import output
 from pledger.i18n import current
-from tests.support.advised_options import all_commands, listed_commands
+from tests.support.advised_options import all_commands
 
 GROUPS = [
-    path for path, found in listed_commands().items() if isinstance(found, click.Group) and not found.epilog
+    path for path, found in all_commands().items() if isinstance(found, click.Group) and not found.epilog
 ]
 """The groups that do nothing by themselves."""
 COMMANDS = [path for path, found in all_commands().items() if not isinstance(found, click.Group)]

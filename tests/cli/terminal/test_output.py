@@ -27,7 +27,7 @@ from ledger.rules import violation
 from pledger.errors import Busy, CellProblem, ListMalformed, ListRefused, Undone, Usage
 from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, ReportedViolation, Unreachable
-from tests.support.advised_options import listed_commands
+from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
 
 PROBLEM = CellProblem(file="list.csv", row=3, column="value", value="6", text="it must be one of 2, 3, 4, 5")
@@ -280,7 +280,7 @@ def test_progress_is_not_shown_where_there_is_no_terminal() -> None:
     assert (result.stdout, result.stderr) == ("done\n", "")
 
 
-COMMANDS = {path: found for path, found in listed_commands().items() if not isinstance(found, click.Group)}
+COMMANDS = {path: found for path, found in all_commands().items() if not isinstance(found, click.Group)}
 
 
 @pytest.mark.parametrize("path", COMMANDS)

@@ -63,6 +63,14 @@ def test_many_files_are_signed_once_and_a_bad_one_is_named(clerk: Clerk, office:
     assert len(clerk.entries()) == 2
 
 
+def test_a_class_gets_the_subjects_in_which_it_has_marks(office: OfficeClient) -> None:
+    drop(office, filled_in(marksheet(office), {ALENA: 5, TIHON: 4}))
+    office.press("Sign 2 marks")
+    open_class(office)
+    office.follow("Marksheet for the teacher")
+    assert "Алгебра" in drop(office, filled_in(save(office, ""), {ALENA: 5, TIHON: 4}))
+
+
 def test_a_second_version_corrects_all_marks_at_once(clerk: Clerk, office: OfficeClient) -> None:
     """The page for lists takes a marksheet too."""
     data = marksheet(office)

@@ -9,7 +9,8 @@ import pytest
 
 from cli.office.web import server
 from ledger.errors import Malformed
-from pledger.workspace.families.shares import QUERIES, parse_shared, query
+from pledger.errors import Usage
+from pledger.workspace.families.shares import QUERIES, AnsweredQuery, parse_shared, query, report_destroyed
 from tests.support.agencies import SCHOOL, Nodes
 from tests.support.clerks import AWARD_FIELDS, clerk_of, grant
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -65,6 +66,32 @@ def test_a_role_that_may_not_read_the_shared_records_is_told_so(tmp_path: Path, 
     assert (answer["records"], answer["not_for_role"]) == ([], ["subject_result"])
     with unlocked_office(teacher.home) as office:
         assert parse_shared(answer).role_note in show(office, number)
+
+
+@pytest.mark.slow
+def test_sending_reminds_of_notes_once_the_sharing_has_ended(tmp_path: Path, nodes: Nodes) -> None:
+    """A former agency or a damaged list of queries does not stop sending."""
+    parties = sharing_parties(tmp_path, nodes)
+    sport = parties.sport
+    consent, number = parties.slip.allow("subject_result", to="sport", purpose="admission", until=UNTIL)
+    with at_work(sport) as session:
+        query(session, number, "district")
+        with pytest.raises(Usage, match="still sharing"):
+            report_destroyed(session, QUERIES.read(session.store))
+        with pytest.raises(Usage, match="the known agencies are"):
+            query(session, number, "nowhere")
+    looks = parties.slip.ask("see")["looks"]
+    assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
+
+    parties.slip.ask("withdraw", {"record": consent})
+    former = AnsweredQuery(agency="gone", share="00", ending="3452", day="2026-09-01")
+    QUERIES.write(sport.store, [former, *QUERIES.read(sport.store)])
+    told = sport.type("outbox", "send").stderr
+    assert "destroy all your notes" in told and number[-4:] in told and "pledger office" in told
+    assert [share["keeping"] for share in parties.slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
+    with sport.store.writing() as database:
+        database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
+    assert "is damaged" in sport.type("outbox", "send").stderr
 
 
 def test_an_answer_of_the_first_release_is_read_and_a_false_one_is_refused() -> None:
