@@ -1,12 +1,13 @@
 // Reads a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
 
+/* global el -- elements.js */
 /* global Wrong -- frame.js */
 /* global back, toHome -- navigation.js */
 /* global PAGE_URL, agencies -- nodes.js */
 /* global goToSlip, optionalNote, showChild -- opening.js */
-/* global choices, chosen, el, field, formOf, heading, note, paragraphs, question, row, soft, typedIn,
-   unique -- parts.js */
-/* global behindHash, typedSecret -- secrets.js */
+/* global choices, chosen, field, formOf, heading, note, paragraphs, question, row, soft, typedIn, unique -- parts.js */
+/* global typedSecret -- secret_field.js */
+/* global behindHash -- secrets.js */
 /* global childName, namesIn, newSlip, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global t -- words.js */
 /* exported addSlip, firstSlip, slipSettings */

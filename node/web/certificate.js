@@ -1,7 +1,8 @@
 // Draws what the reader of a link sees. On paper this page is the certificate, and the family's page has it as a preview.
 
+/* global el, flat -- elements.js */
 /* global coverHeading, wordmark -- frame.js */
-/* global disc, el, flat, grouped, note, row, section, soft, unique -- parts.js */
+/* global disc, grouped, note, row, section, soft, unique -- parts.js */
 /* global achievementRow, bySubject, colouring, columnHead, columnOf, columnsOf, columnTitle, isAchievement, markText,
    newestFirst, organisationTitle, studyYearText, whereabouts -- records.js */
 /* global marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */

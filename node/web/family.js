@@ -3,14 +3,14 @@
 // The page's file has no name, record or address in it. An old phone has to run it: ES2017, no more.
 
 /* global firstSlip -- adding.js */
-/* global busy -- frame.js */
+/* global busy, takeLedgersLanguage -- frame.js */
 /* global current:writable, redraw, show, visited -- navigation.js */
-/* global PAGE_URL, takeLedgersLanguage -- nodes.js */
+/* global PAGE_URL -- nodes.js */
 /* global askState, slipPage -- opening.js */
 /* global heading, paragraphs -- parts.js */
 /* global home -- portfolio.js */
 /* global refresh, slips, slipsIn, writeAddress -- slips.js */
-/* global t -- words.js */
+/* global t:writable -- words.js */
 /* exported finish, start */
 
 // Returns the page before any records are shown.

@@ -1,10 +1,13 @@
 // Draws a page into the frame that all pages share, and says what went wrong.
 
 /* global WORDS -- page.py */
-/* global Problem -- nodes.js */
-/* global el, flat, svg -- parts.js */
-/* global has, language, n, setLanguage, t, translated -- words.js */
-/* exported busy, coverHeading, draw, problemText, showWaiting, wordmark, Wrong */
+/* global el, flat, svg -- elements.js */
+/* global runScriptsWith -- keys.js */
+/* global awaitPausesWith -- network.js */
+/* global PAGE_URL, ledgersLanguage, loadLedger -- nodes.js */
+/* global Problem -- problem.js */
+/* global BROWSERS_LANGUAGE, has, language, n, setLanguage, t, translated -- words.js */
+/* exported busy, coverHeading, draw, problemText, takeLedgersLanguage, wordmark, Wrong */
 
 // Draws a page: {main, cover, footer, back, title, isWide}. `cover` goes into the header, and `back` leads to the first
 // page. `again` redraws the page after a change of language.
@@ -57,6 +60,12 @@ function languageButton(again) {
   return el("button", {type: "button", class: "link", id: "language", lang: code, click}, name);
 }
 
+async function takeLedgersLanguage() {
+  if (BROWSERS_LANGUAGE || !PAGE_URL) return;
+  await loadLedger(PAGE_URL).catch(() => null); // the next request will say that the node is silent
+  if (ledgersLanguage() === "ru") setLanguage("ru");
+}
+
 // An error in the user's input. The page shows it beside the field, which gets the focus.
 class Wrong extends Error {
   constructor(text, place) {
@@ -72,6 +81,7 @@ const PROBLEMS = {
   undone: n("The school's computer did not respond, and nothing has been changed so far. You can try again."),
   ended: n("The school has cancelled this slip. If it is yours, ask the school for a new one."),
   stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
+  too_long: n("The chosen records do not fit into one link. Choose fewer organisations."),
   "node.left": n("This is no longer possible: the school's agency has permanently left the ledger."),
   "node.undecided": n("The school's computer is not ready yet. Try again in a few days."),
   "node.unreadable": n("You cannot do that with this slip."),
@@ -159,3 +169,11 @@ async function busy(work) {
     main.removeAttribute("aria-busy");
   }
 }
+
+// Only for an inline script can the policy of an old browser demand a hash.
+function runInline(text) {
+  document.head.appendChild(document.createElement("script")).textContent = text;
+}
+
+awaitPausesWith(showWaiting);
+runScriptsWith(runInline);

@@ -2,12 +2,19 @@
 // those load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, and is no reason to fall back.
 
 /* global TWEETNACL -- page.py */
-/* global fetched, Problem -- nodes.js */
-/* global fromBase64url, joined, sha256, unhex, utf8 -- protocol.js */
-/* exported publicKeyOf, sha512, sharedSecret, signatureOf */
+/* global fromBase64url, joined, unhex, utf8 -- bytes.js */
+/* global fetched -- network.js */
+/* global Problem -- problem.js */
+/* exported publicKeyOf, runScriptsWith, sha256, sha512, sharedSecret, signatureOf */
 
 const curvesKnown = {};
 let tweetNaCl = null;
+let runScript = null;
+
+// The page must say how it runs the text of TweetNaCl, once its hash is checked.
+function runScriptsWith(run) {
+  runScript = run;
+}
 
 async function publicKeyOf(seed) {
   if (!(await hasCurve("Ed25519"))) return (await loadedTweetNaCl()).sign.keyPair.fromSeed(seed).publicKey;
@@ -36,6 +43,10 @@ async function browserSharedSecret(secret, publicKey) {
   return new Uint8Array(await crypto.subtle.deriveBits(rule, await browserKey("X25519", secret), 256));
 }
 
+async function sha256(bytes) {
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+}
+
 async function sha512(...parts) {
   return new Uint8Array(await crypto.subtle.digest("SHA-512", joined(...parts)));
 }
@@ -62,7 +73,6 @@ async function hasCurve(name) {
   return curvesKnown[name];
 }
 
-// The library is run as an inline script, because only for those can the policy of an old browser demand a hash.
 async function loadedTweetNaCl() {
   if (!tweetNaCl) {
     if (location.protocol === "file:") throw new Problem("old_browser");
@@ -70,7 +80,7 @@ async function loadedTweetNaCl() {
     if (!response.ok) throw new Problem(response.status === 404 ? "old_browser" : "strange");
     const text = new TextDecoder().decode(body);
     if ("sha256-" + btoa(String.fromCharCode(...(await sha256(utf8(text))))) !== TWEETNACL.hash) throw new Problem("strange");
-    document.head.appendChild(document.createElement("script")).textContent = text;
+    runScript(text);
     tweetNaCl = self.nacl;
   }
   return tweetNaCl;

@@ -1,15 +1,17 @@
 // Asks what a link is to show, for whom and how long, and draws the preview. `links.js` makes the link.
 
+/* global hex, joined, utf8 -- bytes.js */
 /* global certificate -- certificate.js */
+/* global el, flat -- elements.js */
 /* global Wrong -- frame.js */
+/* global sha256 -- keys.js */
 /* global makeLink -- links.js */
 /* global go, redraw, shownChild, toHome -- navigation.js */
 /* global PAGE_URL, hostOf, nodeOfAgency -- nodes.js */
 /* global goToSlip -- opening.js */
-/* global button, choice, chosen, el, field, flat, formOf, grouped, heading, link, paragraphs, row, soft,
-   unique -- parts.js */
+/* global button, choice, chosen, field, formOf, grouped, heading, link, paragraphs, row, soft, unique -- parts.js */
 /* global colouringOf, levelIn -- portfolio.js */
-/* global hex, joined, sha256, utf8 -- protocol.js */
+/* global Problem -- problem.js */
 /* global lineOf -- record_page.js */
 /* global isMark, resultOf, studyYearText -- records.js */
 /* global PARTS_MAX, nameHash -- secrets.js */
@@ -206,8 +208,7 @@ async function planOf(draft, first) {
     }
     if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
   }
-  if (parts.length > PARTS_MAX + 1)
-    throw new Wrong(t("The chosen records do not fit into one link. Choose fewer organisations."));
+  if (parts.length > PARTS_MAX + 1) throw new Problem("too_long");
   return {label: draft.label.trim(), until: draft.until, parts};
 }
 

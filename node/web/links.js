@@ -3,12 +3,15 @@
 // A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
 // parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
 
+/* global hex, joined -- bytes.js */
+/* global el, flat -- elements.js */
 /* global problemText, Wrong -- frame.js */
 /* global done, go, goHome, shownChild, sure, to -- navigation.js */
-/* global agencyTitle, ask, Problem -- nodes.js */
-/* global button, buttons, el, flat, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
-/* global hex, joined, random -- protocol.js */
-/* global isMark -- records.js */
+/* global ask -- nodes.js */
+/* global button, buttons, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
+/* global Problem -- problem.js */
+/* global random -- protocol.js */
+/* global agencyTitle, isMark -- records.js */
 /* global linkKey, openPadded, sealPadded -- secrets.js */
 /* global decides, loadRecords, openSlipsOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
 /* global dayText, n, t, translated, yearText -- words.js */
@@ -28,7 +31,7 @@ async function makeLink({label, until, parts}) {
     }
   } catch (problem) {
     sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has a leftover part's secret
-    if (!(problem instanceof Problem)) throw problem;
+    if (!(problem instanceof Problem) || problem.code === "too_long") throw problem; // no school's fault
     throw new Wrong(t("The link was not created.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
   }
   await Promise.all(parts.map(({slip}) => loadRecords(slip).catch(() => null)));

@@ -1,8 +1,9 @@
 // Moves between the family's pages. A page is a function that returns its content, or what `draw` takes. The browser's
 // Back leads to the page before.
 
+/* global el -- elements.js */
 /* global draw -- frame.js */
-/* global button, buttons, el, facts, heading, link, paragraphs, question, row, section, soft -- parts.js */
+/* global button, buttons, facts, heading, link, paragraphs, question, row, section, soft -- parts.js */
 /* global home -- portfolio.js */
 /* global refresh, schoolOf, slips -- slips.js */
 /* global t -- words.js */

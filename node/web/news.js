@@ -1,8 +1,9 @@
 // Shows at the top of the first page what the family has to know or to decide, and what is new.
 
+/* global hex -- bytes.js */
+/* global el, flat -- elements.js */
 /* global to -- navigation.js */
-/* global button, buttons, el, flat, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
-/* global hex -- protocol.js */
+/* global button, buttons, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
 /* global askerText, kindsText, lineOf, recordRow -- record_page.js */
 /* global whoLooked, whoText -- shares.js */
 /* global decides, recordOf, schoolOf, slips -- slips.js */

@@ -1,15 +1,17 @@
 // Opens a slip: shows its status, asks for the family's 16 digits, or generates new digits.
 
+/* global joined, utf8 -- bytes.js */
+/* global el, flat -- elements.js */
 /* global coverHeading, Wrong -- frame.js */
 /* global signatureOf -- keys.js */
 /* global linksOf, sealNotesAgain -- links.js */
 /* global current, go, goHome, redraw, setShownChild, show, visited -- navigation.js */
 /* global restores -- news.js */
-/* global PAGE_URL, ask, hostOf, loadLedger, Problem, unlessRefused -- nodes.js */
-/* global button, buttons, el, field, flat, formOf, heading, note, paragraphs, question, soft, typedIn,
-   unique -- parts.js */
+/* global PAGE_URL, ask, hostOf, loadLedger, unlessRefused -- nodes.js */
+/* global button, buttons, field, formOf, heading, note, paragraphs, question, soft, typedIn, unique -- parts.js */
 /* global home -- portfolio.js */
-/* global DIGITS, drawDigits, familyKey, joined, luhn, utf8 -- protocol.js */
+/* global Problem -- problem.js */
+/* global DIGITS, drawDigits, familyKey, luhn -- protocol.js */
 /* global isAtKnownNode, loadWithDigits, once, schoolOf, slips, slipsOf, slipText, writeAddress -- slips.js */
 /* global dayText, numberText, t -- words.js */
 /* exported askState, goToSlip, newDigits, optionalNote, showChild, slipPage */

@@ -1,33 +1,11 @@
-// Makes the parts of pages: elements, icons, rows and forms. All content is set as text, never as HTML.
+// Makes the parts of pages: icons, rows and forms.
 
 /* global WORDS -- page.py */
+/* global el, flat, svg -- elements.js */
 /* global busy, Wrong -- frame.js */
 /* global has, t -- words.js */
-/* exported button, buttons, choice, choices, chosen, disc, el, facts, field, flat, formOf, grouped, heading, icon,
-   link, note, paragraphs, question, row, section, soft, svg, typedIn, unique */
-
-// An attribute that is a function becomes a listener. Children may be lists, and null, false or "" for nothing.
-function el(name, attributes, ...children) {
-  return filledIn(document.createElement(name), attributes, children);
-}
-
-function svg(name, attributes, ...children) {
-  return filledIn(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
-}
-
-function filledIn(element, attributes, children) {
-  for (const [key, value] of Object.entries(attributes)) {
-    if (typeof value === "function") element.addEventListener(key, value);
-    else if (value !== false && value !== undefined) element.setAttribute(key, value === true ? "" : value);
-  }
-  element.append(...flat(children));
-  return element;
-}
-
-// Returns nested lists as one list, without the empty items.
-function flat(items) {
-  return [].concat(...items.map((item) => (Array.isArray(item) ? flat(item) : item || [])));
-}
+/* exported button, buttons, choice, choices, chosen, disc, facts, field, formOf, grouped, heading, icon, link, note,
+   paragraphs, question, row, section, soft, typedIn, unique */
 
 function unique(items) {
   return Array.from(new Set(items));

@@ -1,8 +1,8 @@
 // Turns a family's photo into a small JPEG, on the device. Only the pixels are kept: no place, time or camera.
 
+/* global fromBase64url, joined -- bytes.js */
+/* global el -- elements.js */
 /* global Wrong -- frame.js */
-/* global el -- parts.js */
-/* global fromBase64url, joined -- protocol.js */
 /* global t -- words.js */
 /* exported readPicture, smallPhoto */
 

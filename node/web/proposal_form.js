@@ -1,9 +1,10 @@
 // Asks for an achievement and a photo of its diploma. `proposals.js` sends them to the school.
 
 /* global WORDS -- page.py */
+/* global el -- elements.js */
 /* global busy, coverHeading, Wrong -- frame.js */
 /* global redraw, toHome -- navigation.js */
-/* global button, el, field, formOf, heading, icon, link, paragraphs, soft, typedIn, unique -- parts.js */
+/* global button, field, formOf, heading, icon, link, paragraphs, soft, typedIn, unique -- parts.js */
 /* global readPicture, smallPhoto -- photo.js */
 /* global sendProposal, whyNoProposal -- proposals.js */
 /* global LEVELS, levelText -- records.js */

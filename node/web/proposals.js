@@ -1,11 +1,14 @@
 // Sends proposals to the school's desk, shows what became of them, and takes them back (PROTOCOL.md, section 11).
 
+/* global hex -- bytes.js */
+/* global el, flat -- elements.js */
 /* global Wrong -- frame.js */
 /* global done, sure, to -- navigation.js */
-/* global ask, Problem, unlessRefused -- nodes.js */
-/* global button, buttons, disc, el, facts, flat, heading, icon, note, paragraphs, row, section, soft -- parts.js */
+/* global ask, unlessRefused -- nodes.js */
+/* global button, buttons, disc, facts, heading, icon, note, paragraphs, row, section, soft -- parts.js */
+/* global Problem -- problem.js */
 /* global newProposal, proposalForm -- proposal_form.js */
-/* global encode, hex, seal -- protocol.js */
+/* global encode, seal -- protocol.js */
 /* global recordPage, valueText -- record_page.js */
 /* global SEALED_ROOM, openPadded, sealPadded -- secrets.js */
 /* global loadRecords, once, recordOf, schoolOf -- slips.js */

@@ -1,12 +1,14 @@
 // Shows records to one office of another agency, and lists who looked at the records.
 
+/* global hex, unhex, utf8 -- bytes.js */
+/* global el, flat -- elements.js */
+/* global sha256 -- keys.js */
 /* global back, go, goHome, sure, to, toHome -- navigation.js */
-/* global agencyTitle -- nodes.js */
 /* global newDigits -- opening.js */
-/* global button, buttons, choices, chosen, el, facts, flat, heading, paragraphs, question, row, section,
-   soft -- parts.js */
-/* global derived, drawDigits, encode, hex, sha256, unhex, utf8 -- protocol.js */
+/* global button, buttons, choices, chosen, facts, heading, paragraphs, question, row, section, soft -- parts.js */
+/* global derived, drawDigits, encode -- protocol.js */
 /* global kindsText, valueText -- record_page.js */
+/* global agencyTitle -- records.js */
 /* global recordOf, schoolOf, sendWish, slipText -- slips.js */
 /* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
 /* exported isShowingForbidden, share, whoLooked, whoText */

@@ -3,9 +3,9 @@
 // A *reading* is {parts, failures, ...}. `parts` are the nodes' answers to "shown", each with its checked `name`; the
 // first link comes first. `failures` are the parts that showed nothing, each {why, agency}.
 
-/* global agencyTitle -- nodes.js */
-/* global el, flat, grouped, link, note, paragraphs, soft, unique -- parts.js */
-/* global isAchievement, isMark, organisationKey, organisationTitle, soleAgencyText -- records.js */
+/* global el, flat -- elements.js */
+/* global grouped, link, note, paragraphs, soft, unique -- parts.js */
+/* global agencyTitle, isAchievement, isMark, organisationKey, organisationTitle, soleAgencyText -- records.js */
 /* global isSameName -- secrets.js */
 /* global dateText, n, t, translated, yearText -- words.js */
 /* exported marksCountText, organisationsOf, verdict, yearsOf */

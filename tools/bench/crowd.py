@@ -1,6 +1,6 @@
 """Sends a crowd of parents to a running node, while a clerk appends. Linux only.
 
-Each parent asks what the families' page asks, and tries again as the page does (``node/web/nodes.js``). The
+Each parent asks what the families' page asks, and tries again as the page does (``node/web/network.js``). The
 parents run in a process of their own, so that their work does not count as the clerk's wait.
 """
 

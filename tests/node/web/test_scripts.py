@@ -11,6 +11,8 @@ from node.web.page import SCRIPTS, text_of
 
 OF_PAGE_PY = {("page.py", "WORDS"), ("page.py", "TWEETNACL")}
 """The names that the node declares before the first script."""
+WITHOUT_SCREEN = ("problem.js", "bytes.js", "network.js", "keys.js", "protocol.js", "nodes.js", "secrets.js")
+"""The cryptography and the protocol."""
 
 
 def imported(script: str) -> set[tuple[str, str]]:
@@ -55,3 +57,18 @@ def test_no_two_scripts_of_a_page_declare_the_same_name(path: str) -> None:
     """The later function would silently replace the earlier."""
     counts = Counter(name for script in SCRIPTS[path] for name in declared(script))
     assert [name for name, count in counts.items() if count > 1] == []
+
+
+def test_a_script_of_both_pages_imports_only_earlier_scripts() -> None:
+    """So there is no cycle. Only the screens of one page may link to each other."""
+    earlier = {"page.py"}
+    for script in SCRIPTS["/family"]:
+        if script in SCRIPTS["/check"]:
+            assert {source for source, _ in imported(script)} <= earlier, script
+        earlier.add(script)
+
+
+@pytest.mark.parametrize("script", WITHOUT_SCREEN)
+def test_cryptography_and_protocol_know_no_screen_and_no_wording(script: str) -> None:
+    assert {source for source, _ in imported(script)} <= {"page.py", *WITHOUT_SCREEN}
+    assert re.findall(r"\b(?:document|window|navigator|history|WORDS)\b", text_of(script)) == []
