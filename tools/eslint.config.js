@@ -15,7 +15,11 @@ module.exports = [
   {
     // Families have old phones. In ES2017 a `catch` must name the error, even if it does not use it.
     languageOptions: {ecmaVersion: 2017, sourceType: "script"},
-    rules: {"no-unused-vars": ["error", {caughtErrors: "none"}]}
+    rules: {
+      complexity: ["error", 20],
+      "no-nested-ternary": "error",
+      "no-unused-vars": ["error", {caughtErrors: "none"}]
+    }
   },
   {
     files: ["node/web/*.js"],

@@ -129,12 +129,16 @@ let pauses = 0; // the pauses since the page last waited for nothing
 // The line has the role "status". Its text changes with each try, so a screen reader announces the progress too.
 function showProgress() {
   if (!isSlow && !pausing) pauses = 0;
-  const waiting = t("The school's computer is busy. Keep this page open: it will retry automatically (attempt {number}).", {
-    number: pauses + 1
-  });
-  const text = pauses ? waiting : isSlow ? t("One moment…") : "";
+  const text = progressText();
   const line = document.getElementById("progress");
   if (line && line.textContent !== text) line.textContent = text; // a page that has forgotten everything has no line
+}
+
+function progressText() {
+  if (!pauses) return isSlow ? t("One moment…") : "";
+  return t("The school's computer is busy. Keep this page open: it will retry automatically (attempt {number}).", {
+    number: pauses + 1
+  });
 }
 
 // Shows that the node is busy until the pause is over.

@@ -113,9 +113,12 @@ function linkTitle({label, by_school, is_part}) {
 }
 
 function linkFacts({slip, until, openings, is_part}) {
-  const opened =
-    openings > 1 ? t("opened {count} times", {count: openings}) : openings ? t("opened once") : t("not opened yet");
-  return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : opened);
+  return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : openingsText(openings));
+}
+
+function openingsText(count) {
+  if (count > 1) return t("opened {count} times", {count});
+  return count ? t("opened once") : t("not opened yet");
 }
 
 function linkRow(link) {

@@ -115,7 +115,8 @@ function field(name, label, hint, attributes, options) {
     "aria-describedby": hint ? name + "-hint" : undefined
   };
   const items = (options || []).map(([value, text]) => el("option", {value}, text));
-  const input = el(options ? "select" : attributes.rows ? "textarea" : "input", Object.assign(all, attributes), items);
+  const textTag = attributes.rows ? "textarea" : "input";
+  const input = el(options ? "select" : textTag, Object.assign(all, attributes), items);
   const about = hint && el("span", {id: name + "-hint", class: "soft"}, hint);
   return el("p", {class: "field"}, el("label", {for: name}, label), about, input);
 }
