@@ -8,11 +8,13 @@ LABEL pledger.stage=build
 RUN python3 -c 'import venv, ensurepip' 2>/dev/null \
  || { apt-get update -q && apt-get install -q -y --no-install-recommends python3-venv ca-certificates; }
 COPY . /src
-# If build/wheels exists, the wheels come from there, and the build needs no package index.
+# `make pins` writes requirements.txt. If build/wheels exists, the wheels come from there, and the build needs no package index.
 RUN python3 -m venv /opt/pledger \
- && if [ -d /src/build/wheels ]; \
-    then set -- --no-index --find-links /src/build/wheels "portfolio-ledger[postgres]"; else set -- "/src[postgres]"; fi \
+ && if [ -d /src/build/wheels ]; then set -- --no-index --find-links /src/build/wheels; fi \
  && /opt/pledger/bin/pip install --quiet --no-cache-dir "$@" \
+    --require-hashes --only-binary :all: --requirement /src/docker/requirements.txt \
+ && /opt/pledger/bin/pip install --quiet --no-cache-dir --no-index --no-deps --no-build-isolation /src \
+ && /opt/pledger/bin/pip check \
  && rm -rf /opt/pledger/lib/python3*/site-packages/pip* /opt/pledger/lib/python3*/site-packages/setuptools*
 # TweetNaCl comes from npm, unless it is in build/.
 RUN if [ -f /src/build/nacl-fast.min.js ]; \

@@ -211,15 +211,16 @@ verified() { pledger verify "$(url "$1")" --ledger "$ledger" --level "$level"; }
 
 [ "$(id -u)" = 0 ] || fail "run it as root (sudo make docker-smoke): it gives files to the container's user"
 [ "$(python3 -c 'import sys; print(*sys.version_info[:2])')" = "3 11" ] \
-    || fail "the wheels are built here for the image's Python: put Python 3.11 first in PATH"
+    || fail "the wheels are fetched here for the image's Python: put Python 3.11 first in PATH"
 for name in "${agencies[@]}"; do
     ! (exec 4<>"/dev/tcp/127.0.0.1/${port[$name]}") 2>/dev/null || fail "port ${port[$name]} is taken: set ${name^^}_PORT to another"
 done
 start_engine
 find_base
 rm -rf build  # leftovers of an older version would be packed too
-python3 -m pip wheel --quiet --wheel-dir build/wheels ".[postgres]" >"$work/wheels.log" 2>&1 \
-    || { tail -20 "$work/wheels.log" >&2; fail "the wheels cannot be built (on Debian: apt install python3-pip)"; }
+python3 -m pip download --quiet --dest build/wheels \
+    --require-hashes --only-binary :all: --requirement docker/requirements.txt >"$work/wheels.log" 2>&1 \
+    || { tail -20 "$work/wheels.log" >&2; fail "the pinned wheels cannot be fetched (on Debian: apt install python3-pip)"; }
 # Like the wheels, TweetNaCl is fetched here, because a container may reach no registry.
 tweetnacl=$(npm pack --silent --ignore-scripts --pack-destination "$work" "$(field package <node/web/tweetnacl.json)") \
     || fail "TweetNaCl cannot be fetched (on Debian: apt install npm)"

@@ -1,4 +1,4 @@
-"""``make installer`` and ``make installer-pins``."""
+"""``make installer``, and the installer's part of ``make pins``."""
 
 from __future__ import annotations
 
