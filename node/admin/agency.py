@@ -163,9 +163,7 @@ def free_loopback_url(directory: Path) -> str:
 
 
 def id_from(title: str) -> str:
-    """Return a code for the name of an agency or a school, such as ``shkola-7``; "" if no letter is
-    usable.
-    """
+    """Return a code for an agency's or school's name, such as ``shkola-7``; "" if no letter is usable."""
     letters = normalize("NFKD", title.replace("\N{NUMERO SIGN}", " ").lower()).translate(_LATIN)
     words = re.findall("[a-z0-9]+", re.sub("['\u2019\u0300-\u036f]", "", letters))
     return "-".join(words)[:ID_CHARS_MAX].rstrip("-")

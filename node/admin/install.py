@@ -208,8 +208,9 @@ def newest_service_backup(directory: Path) -> BackupNote | None:
 
 
 def web_configuration(web_server: str, url: str, listen: str, readers: Sequence[str] = ()) -> str:
-    """Return the configuration by which a web server passes requests for ``url`` to the node at
-    ``listen``, and to its readers.
+    """Return the configuration for a web server in front of the node.
+
+    The web server passes requests for ``url`` to the node at ``listen``, and to its readers.
     """
     if not (is_url(url) and url.startswith("https://")):
         raise Usage("{url} is not an address such as https://school.example", url)

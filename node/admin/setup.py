@@ -94,9 +94,7 @@ def is_begun(directory: Path) -> bool:
 
 
 def offline_key_file(directory: Path, keys_to: Path | None, use: str, name: str) -> Path:
-    """Return where a root key or a recovery key is written: as ``name`` into ``keys_to``, or beside the
-    node's keys.
-    """
+    """Return the path for a root or recovery key: ``name`` in ``keys_to``, or beside the node's keys."""
     return directory / "keys" / f"{use}.key" if keys_to is None else keys_to / f"{name}.key"
 
 

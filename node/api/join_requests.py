@@ -30,9 +30,7 @@ class JoinRequests:
         self._swept_day = 0
 
     def add(self, raw: bytes, address: str, today: int) -> None:
-        """Keep a request from the network ``address``; raise `Malformed` or `VerificationError` to refuse
-        it.
-        """
+        """Keep a request from the network ``address``, or raise `Malformed` or `VerificationError`."""
         request = parse_join_request(raw)
         request.check_current(self._rosters, today)
         if isinstance(request.applicant, NewStaff) and request.applicant.agency != self._agency:

@@ -75,9 +75,7 @@ def signed_lines(before: Roster, raw: bytes) -> tuple[str, dict[str, str]]:
 
 
 def load_ballot(directory: Path, rosters: Sequence[Roster]) -> Ballot | None:
-    """Return the ballot in an agency's directory; None unless it has votes for the version after
-    ``rosters``.
-    """
+    """Return an agency directory's ballot; None unless it has votes for the version after ``rosters``."""
     if not is_file(directory / DRAFT_FILE) or not is_file(directory / VOTES_FILE):
         return None
     draft = parse_roster(read_file(directory / DRAFT_FILE, bytes_max=ROSTER_BYTES_MAX))

@@ -1,5 +1,4 @@
-"""Finds the private networks that an operator must allow in ``node.toml`` before the node can reach its
-peers.
+"""Finds the private networks that ``node.toml`` must allow before the node can reach its peers.
 
 `pledger.client.networks` refuses private addresses by default.
 """

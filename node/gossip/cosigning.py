@@ -122,8 +122,10 @@ def format_add_checkpoint(old: int, proof: Sequence[bytes], note: bytes) -> byte
 
 
 def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | RetryAnswer:
-    """Parse a witness's HTTP response into its cosignature lines, the different log size that the witness
-    cosigned last, or a reason to ask again later.
+    """Parse a witness's HTTP response.
+
+    The result is its cosignature lines, the different log size that it cosigned last, or a reason to ask
+    again later.
     """
     if response.status == 200:
         return _signature_lines(response.body)
@@ -386,8 +388,9 @@ class Cosigning:
     async def _ask_once(
         self, agency: str, peer: _WitnessState, pending: PendingCheckpoint
     ) -> RetryAnswer | None:
-        """Ask a witness to cosign ``pending`` and store the cosignature, retrying if the witness names
-        another old size; return why to ask again later, or None when done.
+        """Ask a witness to cosign ``pending``, and store the cosignature.
+
+        Retry if the witness names another old size. Return why to ask again later, or None when done.
         """
         size = pending.checkpoint.size
         if peer.old is None:

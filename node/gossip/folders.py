@@ -114,8 +114,7 @@ class FolderPulls:
             self._replicas.add_roster(pair)
 
     async def _check_own_log(self, source: Source) -> None:
-        """Compare a folder's checkpoint of the own log with the database; stop writing if the folder has
-        more.
+        """Stop writing if a folder's checkpoint of the own log is ahead of the database.
 
         In that case the node was restored from a backup.
         """

@@ -119,8 +119,9 @@ class ForkPulls:
         return bool(is_new)
 
     async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
-        """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
-        ``origin``; return whether anything was new.
+        """Fetch and store what another node knows of a log's forks; return whether anything was new.
+
+        That is the evidence, the unexplained checkpoints and the branches.
 
         Without ``names``, ask the node for the branch names, and also store the cosignatures of the
         checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that

@@ -60,8 +60,9 @@ class Heads:
             )
 
     def news(self, rows: Sequence[HeadRow]) -> list[HeadRow]:
-        """Filter another node's list of log sizes and roots: keep the logs of which that node has leaves, a
-        history or cosignatures that this node lacks.
+        """Return the rows of another node's list of logs that show something new.
+
+        A row is kept if that node has leaves, a history or cosignatures that this node lacks.
         """
         return [
             row for row in rows if row.size and self._is_news(Origin(self._rosters[0].ledger, *row.log), row)

@@ -91,8 +91,7 @@ class Peers:
         self.unaware = agencies
 
     def note_offered(self, agency: str, signed: SignedCard) -> bool:
-        """Keep a card that an agency has sent if it is newer than all known cards; return whether it was
-        kept.
+        """Keep an agency's offered card if it is newer than all known cards; return whether it was kept.
 
         The caller has verified the root key's signature.
         """

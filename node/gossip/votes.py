@@ -32,9 +32,7 @@ ANSWER_S = 10.0
 
 
 class VoteCollector:
-    """Gathers votes for the roster draft that this agency has signed, and applies new rosters without a
-    restart.
-    """
+    """Gathers votes for the roster draft that this agency signed; applies new rosters without a restart."""
 
     def __init__(
         self, config: Config, rosters: Rosters, gossip: Gossip, client: PeerClient, env: Environment

@@ -52,9 +52,7 @@ def log_key(state: ChainState) -> NoteVerifier | None:
 
 
 def check_history(checkpoint: Checkpoint, root: bytes) -> None:
-    """Raise `VerificationError` unless the stored leaves, up to the checkpoint's size, have the checkpoint's
-    root.
-    """
+    """Raise `VerificationError` unless the stored leaves up to a checkpoint's size have its root."""
     if root != checkpoint.root:
         raise VerificationError(
             "{origin}: the log's key has signed two histories: the checkpoint of size {size} has root hash "
@@ -120,8 +118,9 @@ class Certification:
         return size_and_cards[1]
 
     def add_cosigned(self, raw: bytes) -> bool:
-        """Verify and store the new cosignatures on the signed checkpoint ``raw``, and certify the checkpoint
-        if they make a quorum; return whether any was new and valid.
+        """Verify and store the cosignatures on a signed checkpoint; return whether any was new and valid.
+
+        If they make a quorum, certify the checkpoint.
 
         If some leaves of the checkpoint are not stored yet, store nothing. Raise `VerificationError` if the
         log's key has not signed the checkpoint, or if no stored branch has the checkpoint's root.

@@ -73,8 +73,7 @@ class PublishedFiles:
         return self._published.get(str(origin))
 
     def read(self, path: str) -> bytes | None:
-        """Return the bytes of the published log or roster file at ``path``; None for an invalid path, or if
-        this node does not have the file (yet).
+        """Return the published log or roster file at ``path``; None if the path is invalid or not held yet.
 
         Raises `StoreError` if the disk fails. None would then be a false answer to an agency that looks for a
         copy of its log.
@@ -117,8 +116,10 @@ class PublishedFiles:
         return None if note is None else (note, parse_checkpoint(parse_note(note).text))
 
     def _shown_lines(self, origin: Origin, size: int, branch: str) -> list[str]:
-        """Return the cosignature lines to publish with a log's checkpoint of ``size``, at most
-        `COSIGNATURES_MAX`: this node's first, then that of the log's agency, then the rest by name.
+        """Return the cosignature lines to publish with a log's checkpoint of ``size``.
+
+        There are at most `COSIGNATURES_MAX`: this node's first, then that of the log's agency, then the rest
+        by name.
         """
         names = (self._first, witness_key_name(self._ledger, origin.agency))
         lines = {line: parse_line(line).name for line in self._store.cosignatures(str(origin), size, branch)}
@@ -136,9 +137,7 @@ class PublishedFiles:
         return note if is_shown else None
 
     def _tile(self, origin: Origin, tile: Tile, size: int, branch: str) -> bytes | None:
-        """Return the bytes of a log's tile of hashes or bundle of leaves; None if the tile reaches beyond the
-        published ``size``.
-        """
+        """Return a tile of hashes or a bundle of leaves; None if it reaches beyond the published ``size``."""
         end = (tile.index * TILE_WIDTH + tile.width) * TILE_WIDTH ** (tile.level or 0)
         if end > size:
             return None

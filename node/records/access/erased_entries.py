@@ -47,7 +47,8 @@ class ErasedEntries:
             self._end = erased.end
 
     def of(self, authors: Iterable[bytes]) -> dict[bytes, int]:
-        """Map the id of each of these authors' entries with an erased record to a journal offset that follows
-        the entry's last erasure.
+        """Return these authors' entries that have an erased record.
+
+        Each entry's id is mapped to a journal offset that follows the entry's last erasure.
         """
         return {name: offset for key in authors for name, offset in self._by_author.get(key, {}).items()}

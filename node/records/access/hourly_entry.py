@@ -180,8 +180,7 @@ class HourlyEntries:
         )
 
     def _basis(self, now_ms: int) -> object:
-        """Return a value that changes whenever anything that validation depends on changes, apart from the
-        pupil's records.
+        """Return a value that changes with all that validation depends on, except the pupil's records.
 
         The summaries are invalidated by a new record schema, a stolen key, or an entry from another branch.
         """

@@ -168,8 +168,9 @@ class RecordAccess:
         return shown_to(audience, portfolio, records, self.contents.signed_by_thief)
 
     def hidden_after_leaving(self, portfolio: Portfolio) -> set[bytes]:
-        """Return the hashes of the results that are hidden from all but their issuer because the pupil has
-        left the school (`ledger.records.leaving`).
+        """Return the hashes of the results that are hidden because the pupil has left the school.
+
+        Only their issuer still sees them (`ledger.records.leaving`).
         """
         return hidden_after_leaving(portfolio, self._logged)
 
@@ -341,8 +342,10 @@ class RecordAccess:
         return [*self.admission().all_found_by(alias), *self.journal.pending_under(aliases_of, alias)]
 
     def hidden(self, author: Author, marks: Set[bytes], today: datetime.date) -> list[bytes]:
-        """Return the hashes of the records at these schools that are hidden pending erasure, and that the
-        author's computer may have copied. This includes records hidden by a resent erasure proof.
+        """Return the hashes of the records at these schools that are hidden pending erasure.
+
+        Only records that the author's computer may have copied are listed. Records that a resent erasure
+        proof hides are included.
         """
         scopes = self.admission().scopes_of(author)
         hashes = set[bytes]()

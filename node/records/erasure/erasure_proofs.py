@@ -124,9 +124,7 @@ class ErasureProofs:
         self.access.journal.add_erasure_reason(pseudonym, codec.dump(reason))
 
     def _reasons_for(self, pseudonym: bytes, scopes: Iterable[Scope]) -> Iterator[_Reason]:
-        """Yield the justifications of erasures of those kinds of record that staff with these rights may
-        hold.
-        """
+        """Yield the justifications for erasing records of kinds that staff with these rights may hold."""
         own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
         kinds = self.access.contents.record_schema.kinds
         readable = {

@@ -80,8 +80,9 @@ class Retention:
         self.access.bodies.note_retention(_SCHEDULE, 0, day)
 
     def _check_next(self, versions: Sequence[SeenSchema], months: int, name: str, day: int) -> int:
-        """Check the next records that are older than ``months`` months, and destroy those that have expired
-        before ``day``. Return the number of checked records.
+        """Check the next records that are older than ``months`` months; return how many were checked.
+
+        Records that have expired before ``day`` are destroyed.
         """
         start, _ = self.access.bodies.retention(name) or (0, day)
         leaf_of = cache(self.access.sequencer.leaf_of)

@@ -82,17 +82,17 @@ class Families:
     inventories: Inventories
 
     def child_of(self, key: bytes) -> bytes | None:
-        """Return the pseudonym of the pupil to whom a family key belongs, even if it was cancelled; else
-        None.
-        """
+        """Return the pseudonym of the pupil who has this family key, even a cancelled key; else None."""
         record = self.access.found_by(KEY_ALIAS + key.hex())
         return record.pseudonym if record is not None and record.kind == KEY_KIND else None
 
     def answer(
         self, asked: Envelope, pseudonym: bytes, hour: int
     ) -> dict[str, Any] | Steps[dict[str, Any]] | None:
-        """Carry out a family's signed request: show the child's records, make or end a link or a
-        proposal, or write a record such as a consent. Return the answer, or None if that is not allowed.
+        """Carry out a family's signed request; return the answer, or None if the request is not allowed.
+
+        A request shows the child's records, makes or ends a link or a proposal, or writes a record such as a
+        consent.
         """
         portfolio = self.access.portfolio(pseudonym)
         held = portfolio_records(portfolio)
@@ -189,8 +189,7 @@ class Families:
         return None
 
     def erase_due(self, day: int) -> Steps[int]:
-        """Destroy the records that families asked to erase, once the deadline has passed; return their
-        number.
+        """Destroy the records that families asked to erase, after the deadline; return their number.
 
         Unless the agency has left the ledger, a request must be in the log before it is carried out.
         """
@@ -340,8 +339,9 @@ class Families:
         ]
 
     def _waiting_view(self, asked: Envelope, portfolio: Portfolio, key: Record, hour: int) -> dict[str, Any]:
-        """Build the page's data while the school recovers from a data loss: only the slip's links, and the
-        consents and erasure requests that it could undo.
+        """Build the page's data while the school recovers from a data loss.
+
+        The page shows only the slip's links, and the consents and erasure requests that the slip could undo.
 
         A court may have barred the holder since the backup, so the answer has no record about the child.
         """
@@ -566,8 +566,10 @@ def _ended_value(key: bytes, held: PortfolioRecords) -> dict[str, Any] | None:
 
 
 def key_value(record: Record, held: PortfolioRecords) -> dict[str, Any]:
-    """Describe a family's key for display: id and number of its printed access slip, holder, rights, whether
-    the slip is activated or ended, and the last day to activate the slip.
+    """Describe a family's key for display.
+
+    The result has the id and number of the printed access slip, its holder and rights, whether the slip is
+    activated or ended, and the last day to activate it.
     """
     fields = record.fields
     return {

@@ -46,8 +46,7 @@ def has_gaps(portfolio: Portfolio, year: str, erased: Set[str]) -> bool:
 
 
 def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
-    """Return whether a family's request, in force until ``undone_on``, may have kept a year's marks from
-    being recorded.
+    """Return whether a family's request, in force until ``undone_on``, may have blocked a year's marks.
 
     The node refuses marks while an erasure request is in force. That counts if it outlasted its deadline.
     """

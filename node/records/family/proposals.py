@@ -139,9 +139,7 @@ class Proposals:
         return {}
 
     def report(self, author: Author, school: str) -> Steps[dict[str, Any] | None]:
-        """Tell a clerk whose key receives the school's proposals; list the waiting proposals only to that
-        key.
-        """
+        """Tell a clerk whose key receives the school's proposals; only that key gets the waiting ones."""
         mark = mark_of(school)
         if not self._kinds_of(author.key, mark):
             return None
@@ -218,9 +216,7 @@ class Proposals:
         return key if self._kinds_of(key, school) and not self.access.has_left() else b""
 
     def _kinds_of(self, key: bytes, school: bytes) -> list[str]:
-        """Return the kinds of proposal that a key could record at a school; none unless it is a clerk's
-        there.
-        """
+        """Return the kinds of proposal that a clerk's key could record at its school; none for others."""
         kinds = self.access.contents.record_schema.kinds
         author = self.access.judge_key(key, self.day) if key else None
         if not isinstance(author, Author) or KEY_KIND not in kinds:

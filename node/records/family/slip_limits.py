@@ -68,8 +68,7 @@ def _count_yeses(new: Record, held: PortfolioRecords, today: datetime.date) -> i
 
 
 def _has_too_many_repeats(new: Record, held: PortfolioRecords) -> bool:
-    """Return whether an objection or restriction repeats another, and the slip already has `LIVE_MAX`
-    repeats.
+    """Return whether an objection or restriction is a repeat, and its slip has `LIVE_MAX` repeats already.
 
     An objection to a family's own request counts as a repeat, or objections could be chained for ever.
     """

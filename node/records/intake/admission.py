@@ -352,8 +352,10 @@ class Admission:
         return self._reuse_violations(record, {})
 
     def _reuse_violations(self, record: Record, owners: Mapping[str, Record]) -> Sequence[Violation]:
-        """Return a violation if the log or ``owners`` has a record's family key in another record, or its
-        form or share for another pupil.
+        """Return a violation if a record reuses a family key, a form or a share.
+
+        A family key must be in no other record of the log or of ``owners``. A form or share must not be there
+        for another pupil.
         """
         for alias in aliases_of(record):
             if alias.startswith(KEY_ALIAS) and self._is_key_taken(alias, record, owners):
@@ -437,8 +439,9 @@ class Admission:
         place: Place,
         judged: Mapping[bytes, StoredPupil] | None = None,
     ) -> StoredEntry:
-        """Convert an entry's private records into a `StoredEntry`, with keyed hashes for lookups and the
-        pupils' changed summaries.
+        """Convert an entry's private records into a `StoredEntry`.
+
+        The result includes the keyed hashes for lookups, and the pupils' changed summaries.
 
         If the records were judged, ``judged`` has the pupils with these records.
         """
@@ -583,8 +586,9 @@ def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:
 
 
 def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
-    """Return the hashes of the record that ``withdrawal`` takes back as being about the wrong pupil, and of
-    its earlier versions. The caller destroys these records.
+    """Return the hashes of a misfiled record and its earlier versions, for the caller to destroy.
+
+    ``withdrawal`` takes the record back as being about the wrong pupil.
 
     If the withdrawn record was a correction, the corrected records are destroyed too. They state the same
     fact about the same wrong child, and would count as live again without the body of the correction.

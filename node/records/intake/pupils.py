@@ -322,9 +322,7 @@ class StoredPupil:
 
     @property
     def whole(self) -> Portfolio:
-        """The pupil's full portfolio: the stored records, decrypted on first use, and the records accepted
-        since.
-        """
+        """The pupil's full portfolio: stored records, decrypted on first use, and those accepted since."""
         self._is_changed = True
         if self._portfolio is None:
             self._portfolio, displaced, self.listed = self._pupils.portfolio_and_prefixes(self._pseudonym)

@@ -67,9 +67,7 @@ class GrantIndex:
         self._newest_at = None
 
     def complete(self, authority: Authority) -> None:
-        """Index and commit any grants that are missing: those stored by an older version, or added by a
-        repair.
-        """
+        """Index and commit the missing grants, which an older version has stored or a repair has added."""
         known = set(self._database.column("SELECT name FROM school_grant"))
         grants = (placed.grant for of_key in authority.grants.values() for placed in of_key)
         if missing := [grant for grant in grants if self._name_of(grant) not in known]:

@@ -57,9 +57,7 @@ def is_pair(database: Database, keys: Database) -> bool:
 
 
 def lost_rows(database: Database, keys: Database) -> list[int]:
-    """Return the numbers of the rows of data keys that the log's ``database`` needs and the key database
-    lacks.
-    """
+    """Return the numbers of the key rows that the log's ``database`` needs and the key database lacks."""
     noted = {row[0] for row in database.rows("SELECT number FROM key_row")}
     return sorted(noted.difference(row[0] for row in keys.rows("SELECT row_number FROM data_keys")))
 

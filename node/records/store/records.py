@@ -359,8 +359,7 @@ class BodyStore:
         return self._find_entries(entry_ids).keys()
 
     def free_place(self, place: Place, entry_id: bytes) -> Place:
-        """Return the era and index under which to store an entry's private records: the leaf's ``place``, or
-        a spare place if that is taken.
+        """Return where to store an entry's records: the leaf's ``place``, or a spare if that is taken.
 
         In a forked log, an entry of another branch may be stored under ``place`` already.
         """
@@ -675,9 +674,7 @@ class BodyStore:
         )
 
     def retention(self, name: str) -> tuple[int, int] | None:
-        """Return how far the deletion of expired records has got for the group ``name``: position in the log
-        and day; None if it never ran.
-        """
+        """Return the place and day up to which the group ``name`` was checked; None if it never was."""
         row = self._database.row("SELECT place, day FROM retention WHERE name = ?", (name,))
         return None if row is None else (row[0], row[1])
 

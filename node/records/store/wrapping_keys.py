@@ -128,8 +128,9 @@ class WrappingKeys:
         self.add(erased)
 
     def is_due(self, day: int) -> bool:
-        """Return whether the key that encrypts all data keys must be replaced on ``day``:
-        `RENEWED_AFTER_DAYS` days after the first erasure under that key.
+        """Return whether the key that encrypts all data keys must be replaced on ``day``.
+
+        That is due `RENEWED_AFTER_DAYS` days after the first erasure under the key.
         """
         erased_on = self._keys[-1].erased_on
         return bool(erased_on) and day >= erased_on + RENEWED_AFTER_DAYS

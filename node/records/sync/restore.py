@@ -86,8 +86,9 @@ class CatchingUp:
         return _value_of(self._take(resend, asked, author, loss, hour))
 
     def note_all_resent(self, loss_id: bytes, author: Author, hour: int) -> dict[str, Any]:
-        """Record that a member of staff has finished resending; raise `Refused` unless ``loss_id`` is the
-        latest data loss.
+        """Record that a member of staff has finished resending.
+
+        Raise `Refused` unless ``loss_id`` is the latest data loss.
         """
         loss = self.access.losses.newest
         if loss is None or loss.id != loss_id:
