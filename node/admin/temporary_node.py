@@ -34,7 +34,7 @@ def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]
     def run() -> None:
         try:
             serve(config, open_and_keep, started.put, await_end)
-        except BaseException as error:  # raised again in the caller's thread
+        except BaseException as error:  # noqa: BLE001 - raised again in the caller's thread
             started.put(error)
 
     thread = Thread(target=run, daemon=True)

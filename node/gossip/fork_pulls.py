@@ -248,7 +248,9 @@ class ForkPulls:
         def copy_with_room() -> Replica | None:
             return replica if self._replicas.forks.has_room(replica.origin, replica.branch, claims) else None
 
-        new = await pull_to_end(ask, self._run_in_db_thread, copy_with_room, append_leaves, branch, PARTS_MAX)
+        new = await pull_to_end(
+            ask, self._run_in_db_thread, copy_with_room, append_leaves, branch=branch, parts_max=PARTS_MAX
+        )
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
@@ -286,6 +288,7 @@ async def pull_to_end(
     run_in_db_thread: RunInDbThread,
     copy: Callable[[], Replica | None],
     append_leaves: Callable[[PulledLeaves, VerifyMany], int],
+    *,
     branch: str = MAIN,
     parts_max: int = sys.maxsize,
 ) -> int:

@@ -62,6 +62,7 @@ class OutsideWitnesses:
         policy: Policy,
         stores: LogStores,
         own: OwnLog,
+        *,
         published: PublishedFiles,
         witnessing: Witnessing,
         env: Environment,

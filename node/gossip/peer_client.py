@@ -34,7 +34,14 @@ class PeerClient:
     """Runs client procedures against the nodes of other agencies."""
 
     def __init__(
-        self, config: Config, rosters: Rosters, own: OwnLog, peers: Peers, clock: NodeClock, env: Environment
+        self,
+        config: Config,
+        rosters: Rosters,
+        own: OwnLog,
+        peers: Peers,
+        *,
+        clock: NodeClock,
+        env: Environment,
     ) -> None:
         """Reach the nodes at the addresses in ``peers``, and sign with the node key of ``own``."""
         self._config = config

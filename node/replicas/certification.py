@@ -168,7 +168,12 @@ class Certification:
         checkpoint = parse_checkpoint(note.text)
         for line in lines:
             self._store.put_cosignature(
-                checkpoint.origin, checkpoint.size, line.name, line.key_id, format_line(line), branch
+                checkpoint.origin,
+                checkpoint.size,
+                name=line.name,
+                key_id=line.key_id,
+                line=format_line(line),
+                branch=branch,
             )
         self._certify(checkpoint, note, branch)
 

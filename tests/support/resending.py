@@ -64,5 +64,5 @@ def own_proof(staff: Staff, first: Envelope, second: Envelope) -> ErasureProof:
     empty = Portfolio(record_schema=access.contents.record_schema)
     act = paper_act(first, portfolio_records(empty), second)
     signed, hour = request_value(first, second), second.created_ms // HOUR_MS
-    record = record_of(act, pseudonym_of(first), empty, signed, hour, _salts_of(second))
+    record = record_of(act, pseudonym_of(first), empty, request=signed, hour=hour, random=_salts_of(second))
     return ErasureProofs(access=access)._proof(pseudonym_of(first), [record], None)

@@ -144,7 +144,7 @@ class RecordAccess:
         reader = self._reader_of(portfolio, record, near, self.own_in(portfolio, author))
         named = reader or Reader(scope=near[0], purpose=PURPOSES[0])
         outcome = "shown" if reader else "refused"
-        access = self.access_record(asked, record.pseudonym, [record], named, hour, outcome)
+        access = self.access_record(asked, record.pseudonym, [record], named, hour=hour, outcome=outcome)
         if access is None or not self.write_access(asked, portfolio, access, hour, is_counted=reader is None):
             self.count_unknown(hour)
             return None
@@ -275,7 +275,9 @@ class RecordAccess:
         for pseudonym, of_child in by_child.items() if scopes else ():
             here = (scope for scope in scopes if is_kept_by(pseudonym, scope.unit))  # name no other school
             reader = Reader(scope=next(here, scopes[0]), purpose=PURPOSES[0])
-            rows.append(self.access_record(asked, pseudonym, of_child, reader, hour, "confirmed"))
+            rows.append(
+                self.access_record(asked, pseudonym, of_child, reader, hour=hour, outcome="confirmed")
+            )
         # The log refuses rows of a child without a notice. They stay in the journal, which the family sees.
         self._write([(row, self._repetition_tag(asked, row, hour)) for row in rows if row])
 
@@ -443,6 +445,7 @@ class RecordAccess:
         pseudonym: bytes,
         records: Sequence[Record],
         reader: Reader,
+        *,
         hour: int,
         outcome: str,
         **more: str,

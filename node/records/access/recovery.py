@@ -87,7 +87,7 @@ class Recovery:
         if records:
             reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))
             noted = access.access_record(
-                asked, pseudonym, records, reader, hour, "shown", basis_ref=SCHOOL_COPY
+                asked, pseudonym, records, reader, hour=hour, outcome="shown", basis_ref=SCHOOL_COPY
             )
             if noted is None or not access.write_access(asked, portfolio, noted, hour, is_counted=True):
                 return None

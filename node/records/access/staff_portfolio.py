@@ -46,7 +46,7 @@ def show_portfolio(
     records = list({record.hash: record for of_reader in shown.values() for record in of_reader}.values())
     reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))
     basis = {} if records else {"basis_ref": portfolio.record_schema.kinds[ACCESS].act}
-    noted = access.access_record(asked, pseudonym, records, reader, hour, "shown", **basis)
+    noted = access.access_record(asked, pseudonym, records, reader, hour=hour, outcome="shown", **basis)
     if (
         not (keeping or records)
         or noted is None

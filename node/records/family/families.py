@@ -144,7 +144,8 @@ class Families:
         links = Links(access=self.access)
         day = hour // _HOURS_A_DAY
         of_school = links.list_valid(pseudonym, "", day)
-        seen: dict[str, Any] = self._portfolio_view(asked, portfolio, key, secret, hour, visits) | {
+        seen = self._portfolio_view(asked, portfolio, key, secret=secret, hour=hour, visits=visits)
+        seen |= {
             "visits": visits.hours,
             "restores": self._restores(key, visits.hours, hour),
             "links": links.list_valid(pseudonym, slip_of(key), day) + of_school,
@@ -280,7 +281,9 @@ class Families:
         if act is None or act.kind not in portfolio.record_schema.kinds or not is_about_live(act, held):
             return None
         pseudonym = next(iter(held.live.values())).pseudonym
-        record = record_of(act, pseudonym, portfolio, act_request(asked, held), hour, self.access.random)
+        record = record_of(
+            act, pseudonym, portfolio, request=act_request(asked, held), hour=hour, random=self.access.random
+        )
         if (repeated := self._renew_suspended(record, portfolio)) is not None:
             return {"record": repeated}
         if judge(portfolio, record, RecordAuthor(key_role="system"), day=hour // _HOURS_A_DAY):
@@ -376,7 +379,14 @@ class Families:
         }
 
     def _portfolio_view(
-        self, asked: Envelope, portfolio: Portfolio, key: Record, secret: Set[str], hour: int, visits: Visits
+        self,
+        asked: Envelope,
+        portfolio: Portfolio,
+        key: Record,
+        *,
+        secret: Set[str],
+        hour: int,
+        visits: Visits,
     ) -> dict[str, Any]:
         """Build the data for the family's page: the child's records, keys, shares, and who has read them.
 
@@ -482,6 +492,7 @@ def record_of(
     act: RequestedRecord,
     pseudonym: bytes,
     portfolio: Portfolio,
+    *,
     request: dict[str, Any] | None,
     hour: int,
     random: Random,

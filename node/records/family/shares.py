@@ -81,7 +81,7 @@ class Shares:
             """Write the access to the journal; return whether that was possible."""
             more = {"agency": query.agency, "basis_ref": consent.hash.hex()}
             access = self.access.access_record(
-                asked, consent.pseudonym, records, reader, hour, outcome, **more
+                asked, consent.pseudonym, records, reader, hour=hour, outcome=outcome, **more
             )
             return access is not None and self.access.write_access(
                 asked, portfolio, access, hour, is_counted=True

@@ -99,6 +99,7 @@ class Admission:
         bodies: BodyStore,
         keys: KeyStore,
         moved: MovedRecords | None = None,
+        *,
         waiting: PendingUnder = lambda *_: (),
         stolen_among: Callable[[Sequence[Record]], frozenset[bytes]] = lambda _: frozenset(),
         leaf_of: Callable[[bytes], Leaf | None] = lambda _: None,

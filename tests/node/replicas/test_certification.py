@@ -362,8 +362,8 @@ def test_only_the_newest_lines_of_a_witness_are_kept(tmp_path: Path) -> None:
         store = LogStore(database)
         with database.transaction():
             for size in range(1, 40):
-                store.put_cosignature("a/b/1", size, "w", b"1234", f"line {size}")
-            store.put_cosignature("a/b/1", 39, "w", b"1234", "another at that size")
+                store.put_cosignature("a/b/1", size, name="w", key_id=b"1234", line=f"line {size}")
+            store.put_cosignature("a/b/1", 39, name="w", key_id=b"1234", line="another at that size")
         assert store.last_cosignature("a/b/1", "w", b"1234") == 39
         assert store.cosignatures("a/b/1", 39) == ["line 39"]
         rows = database.rows("SELECT size FROM cosignature ORDER BY size")

@@ -411,7 +411,9 @@ def test_the_system_key_writes_what_staff_signed_and_nothing_else(
     def fault(second: Any, pseudonym: bytes = ANNA[0].pseudonym, **fields: str) -> str:
         act = paper_act(first, held, second)
         act = act._replace(fields=act.fields | fields)
-        made: Record = record_of(act, pseudonym, portfolio, request_value(first, second), HOUR, bytes)
+        made: Record = record_of(
+            act, pseudonym, portfolio, request=request_value(first, second), hour=HOUR, random=bytes
+        )
         return request_fault(made, held)
 
     second = confirmed(office.deputy)
@@ -425,7 +427,9 @@ def test_the_system_key_writes_what_staff_signed_and_nothing_else(
     assert "signature" in fault(forged)
     forged = replace(first, signature=forged.signature)
     act = paper_act(first, held, second)
-    made = record_of(act, ANNA[0].pseudonym, portfolio, request_value(forged, second), HOUR, bytes)
+    made = record_of(
+        act, ANNA[0].pseudonym, portfolio, request=request_value(forged, second), hour=HOUR, random=bytes
+    )
     assert "signature" in request_fault(made, held)
 
 
@@ -442,9 +446,9 @@ def test_one_request_makes_one_record(office: OfficeStaff, school: School) -> No
         paper_act(asked, held, second),
         ANNA[0].pseudonym,
         portfolio,
-        request_value(asked, second),
-        HOUR,
-        bytes,
+        request=request_value(asked, second),
+        hour=HOUR,
+        random=bytes,
     )
     assert "another record" in request_fault(made, held)
 
