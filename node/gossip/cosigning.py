@@ -48,8 +48,10 @@ PENDING_MAX_S = 30.0
 """Longest time in seconds for which witnesses are asked to cosign the same checkpoint when a newer one
 exists. It is longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt.
 """
-RETRY_MIN_S, RETRY_MAX_S = 0.4, 40.0
-"""First and longest pause before a failed witness is asked again. With jitter that is at most a minute."""
+RETRY_MIN_S = 0.4
+"""First pause before a failed witness is asked again."""
+RETRY_MAX_S = 40.0
+"""Longest pause before a failed witness is asked again. With jitter that is at most a minute."""
 LOOK_S = 1.0
 """Seconds between two checks while this node may not gather cosignatures. That can change at any moment, when
 another node answers or the clock is corrected."""

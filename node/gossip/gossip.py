@@ -101,6 +101,7 @@ class Gossip:
         self._shown = shown
         self._clock = clock
         self._env = env
+
         self._interval_s = config.pull_interval_s
         self._polls = TokenBuckets(Rate(per_second=POLLS.per_second / self._interval_s, burst=POLLS.burst))
 

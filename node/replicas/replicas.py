@@ -39,11 +39,13 @@ class Replicas:
         database = stores.database
         store = stores.leaves
         stored = stores.histories
+
         self.pull_errors: dict[str, str] = {}
         self.later_format: frozenset[str] = frozenset()
         """The agencies whose logs go on in a format that this version cannot read."""
         self._own_replica: Replica | None = None
         """Copy of the own log, fetched back from the others after the own log has stopped."""
+
         self.index = ReplicaIndex(database, store, stored, self._config.ledger)
         self.forks = Forks(database, store, stored, self.index, self._stop_if_forked)
         self.certification = Certification(database, store, stored, self.states, self.index.note_change)
@@ -51,6 +53,7 @@ class Replicas:
         self._open_replicas()
         self.forks.load()
         self._stop_if_forked(own.origin)
+
         first = witness_key_name(self._config.ledger, self._config.agency)
         self.published = PublishedFiles(
             store, self.forks.evidence, self._config.ledger, self._rosters.pairs, first=first

@@ -72,8 +72,10 @@ class Reader:
         self._keyring = Keyring(_sealing(secrets))
         self._read_secrets = read_secrets
         self._unlocked_for = b""
+
         self._connections = ExitStack()
         self._databases: _Databases | None = None
+
         self._obstacle: str | None = Sentence("the reader is starting")
         self._failures: list[str] = []
         """Why the requests since the last answer have failed. An exception would keep records in memory."""

@@ -7,15 +7,17 @@ request.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from ledger.governance.authorization import Author
 from ledger.records.access import Reader
+from ledger.records.portfolio import Portfolio
 from ledger.records.record import Record
 from ledger.records.requests import Envelope
 from ledger.records.rights import is_kept_by, is_person
 from ledger.schema.record_types import is_withdrawal, is_written_by_staff
-from ledger.schema.vocabulary import PURPOSES
+from ledger.schema.vocabulary import PURPOSES, Scope
 from node.records.access.read import ACCESS, RecordAccess
 
 
@@ -34,17 +36,7 @@ def show_portfolio(
         access.count_unknown(hour)
         return None
     portfolio = access.portfolio(pseudonym)
-    kinds = {name for name, kind in portfolio.record_schema.kinds.items() if is_written_by_staff(kind)}
-    facts = [
-        record
-        for record in portfolio.live.values()
-        if record.kind in kinds and not is_withdrawal(record.fields)
-    ]
-    own = access.own_in(portfolio, author)
-    readers = [Reader(scope=scope, purpose=purpose, own=own) for purpose in PURPOSES for scope in near]
-    shown = {reader: access.shown_to(reader, portfolio, facts) for reader in readers}
-    records = list({record.hash: record for of_reader in shown.values() for record in of_reader}.values())
-    reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))
+    records, reader = _readable(access, portfolio, author, near)
     basis = {} if records else {"basis_ref": portfolio.record_schema.kinds[ACCESS].act}
     noted = access.access_record(asked, pseudonym, records, reader, hour=hour, outcome="shown", **basis)
     if (
@@ -55,6 +47,33 @@ def show_portfolio(
         access.count_unknown(hour)
         return None
     return {"records": rows_of(access, records)}
+
+
+def _readable(
+    access: RecordAccess, portfolio: Portfolio, author: Author, scopes: Sequence[Scope]
+) -> tuple[list[Record], Reader]:
+    """Return the facts that any of ``scopes`` shows for any purpose, and the reader who sees most kinds."""
+    facts = _live_facts(portfolio)
+    own = access.own_in(portfolio, author)
+    records = dict[bytes, Record]()
+    kinds_seen = dict[Reader, int]()
+    for purpose in PURPOSES:
+        for scope in scopes:
+            reader = Reader(scope=scope, purpose=purpose, own=own)
+            shown = access.shown_to(reader, portfolio, facts)
+            records |= {record.hash: record for record in shown}
+            kinds_seen[reader] = len({record.kind for record in shown})
+    return list(records.values()), max(kinds_seen, key=lambda reader: kinds_seen[reader])
+
+
+def _live_facts(portfolio: Portfolio) -> list[Record]:
+    """Return the live records of the kinds that staff write, without withdrawals."""
+    kinds = {name for name, kind in portfolio.record_schema.kinds.items() if is_written_by_staff(kind)}
+    return [
+        record
+        for record in portfolio.live.values()
+        if record.kind in kinds and not is_withdrawal(record.fields)
+    ]
 
 
 def rows_of(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:

@@ -51,7 +51,12 @@ class RecordValues:
     def value_of(self, record: Record) -> dict[str, Any]:
         """Describe a record for the family's page: content, state, author, retention and legal basis."""
         ended = self._portfolio.ended.get(record.hash)
-        state = "live" if ended is None else "withdrawn" if is_withdrawal(ended[1].fields) else "corrected"
+        if ended is None:
+            state = "live"
+        elif is_withdrawal(ended[1].fields):
+            state = "withdrawn"
+        else:
+            state = "corrected"
         return self._shared_value(record) | {
             "record": record.hash,
             "period": record.period,
