@@ -213,7 +213,7 @@ def _open_router(
         bodies,
         keys,
         journal,
-        grants=GrantIndex(database, keys, bodies),
+        grants=GrantIndex(database, keys, bodies.scopes),
         leaves=leaves,
         logs=logs,
         sequencer=lambda: sequencer,

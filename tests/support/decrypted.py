@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ledger import crypto
 from ledger.errors import VerificationError
-from node.records.store import records
+from node.records.store.body_encryption import split_body
 from node.records.store.datakeys import KEYS_PER_ROW, SLOT_BITS
 from node.records.store.wrapping_keys import WrappingKeys
 from pledger.base.keyfile import read_key_file
@@ -37,7 +37,7 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
                 for opened in (*_tried([key], bytes(24) + sealed), *_tried([key], sealed)):
                     yield opened
                     if table == "record":
-                        body = records.split_body(opened)
+                        body = split_body(opened)
                         yield body.owner + body.shown
 
 

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from node.records.store.eraser import Eraser
 from node.records.store.records import BodyStore
 from node.records.sync.news_cursor import NewsCursors
 
@@ -18,10 +19,10 @@ def lying_node(*destroyed: bytes) -> Iterator[pytest.MonkeyPatch]:
         patch.setattr(NewsCursors, "erased_since", lambda *_: None)
         patch.setattr(BodyStore, "with_lost_bodies", lambda _, entries: list(entries))
         patch.setattr(
-            BodyStore,
+            Eraser,
             "destroyed_of",
             lambda self, entry: [
-                name for _, name in self.records_of(entry) if name in destroyed or not destroyed
+                name for _, name in self._places.records_of(entry) if name in destroyed or not destroyed
             ],
         )
         yield patch

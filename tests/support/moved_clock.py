@@ -57,7 +57,7 @@ class MovedClock:
                 self._offset_s += seconds
                 for node in stopped:
                     if is_caught_up:  # else the schedule of retention advances by one day
-                        node.stores.bodies.note_retention("schedule", 0, int(time.time()) // DAY_S)
+                        node.stores.bodies.retention.note_checked("schedule", 0, int(time.time()) // DAY_S)
                     node.records.enter_journal(time.time_ns() // 10**6)
         for agency in self._agencies:
             self._nodes.serve(agency)

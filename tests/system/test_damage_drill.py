@@ -97,7 +97,7 @@ class Drill:
     def erase_a_mark(self, nodes: Nodes) -> None:
         self.erased.append(self.clerk.records()[-1].hash)
         with stopped_node(self.agency, nodes) as node:
-            node.stores.bodies.erase(self.erased[-1:])
+            node.stores.bodies.eraser.erase(self.erased[-1:])
 
     def back_up(self) -> None:
         file = self.base / "disk" / f"district-2027-01-01-{next(self.nights):06}.backup"

@@ -77,7 +77,7 @@ def test_a_node_forgets_the_pseudonym_of_an_expired_portfolio(tmp_path: Path) ->
         answered(region.parent(family).ask("see", proofs=1))
         access = region.node.records.requests.access
         tag = access.data_keys.pseudonym_tag(family.pseudonym)
-        Retention(access=access).destroy(access.bodies.records_under(tag))
+        Retention(access=access).destroy(access.bodies.portfolios.records_under(tag))
         assert holders_of(family.pseudonym[:16], family.pseudonym[16:]) == []
 
 

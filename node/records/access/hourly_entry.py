@@ -32,7 +32,7 @@ from node.own_log.keyring import Keyring
 from node.records.access.read import ACCESS, RecordAccess
 from node.records.intake.admission import JudgedSubmission
 from node.records.store.access_log import JournalRow
-from node.records.store.records import Watch
+from node.records.store.portfolio_index import Watch
 from node.turns import Steps, listed
 from pledger.protocol.environment import HOUR_MS
 
@@ -175,7 +175,7 @@ class HourlyEntries:
         return _Verdict(
             rows=[(number, record) for number, record in rows if record.hash in accepted],
             summaries=summaries,
-            portfolio=access.bodies.watch(access.data_keys.pseudonym_tag(pupil)),
+            portfolio=access.bodies.portfolios.watch(access.data_keys.pseudonym_tag(pupil)),
             basis=self._basis(now_ms),
         )
 

@@ -18,6 +18,7 @@ from ledger.schema.vocabulary import About, Scope
 from node.own_log.sequencer import LoggedEntry, Sequencer
 from node.records.store.grant_index import GrantIndex
 from node.records.store.records import BodyStore
+from node.records.store.scopes import Scopes
 from pledger.protocol.organisation import Organisation
 
 
@@ -46,7 +47,7 @@ class Organisations:
 
         A key that has been revoked since still names its school.
         """
-        stored = self.bodies.find(record.hash)
+        stored = self.bodies.places.find(record.hash)
         entry = None if stored is None else self.sequencer.find_each({stored.entry_id}).get(stored.entry_id)
         return None if entry is None else self.of_entry(entry, record)
 
@@ -62,7 +63,7 @@ class Organisations:
             if placed.place < entry.place
             and placed.grant.valid_from - EARLY_DAYS <= leaf.day <= placed.grant.valid_until
         ]
-        for scope in _named_scopes(reversed(in_force), self.bodies):
+        for scope in _named_scopes(reversed(in_force), self.bodies.scopes):
             if is_own(scope, record):
                 return self._organisation(scope.unit, scope.about)
         # A restore can lose the opening of a grant. The school's newest grant then names the school.
@@ -97,7 +98,7 @@ class Organisations:
         )
 
 
-def _named_scopes(grants: Iterable[PlacedGrant], bodies: BodyStore) -> list[Scope]:
+def _named_scopes(grants: Iterable[PlacedGrant], scopes: Scopes) -> list[Scope]:
     """Return the scopes of the grants whose openings the node has, and that name their school."""
-    openings = (bodies.scope(placed.grant.scope) for placed in grants)
+    openings = (scopes.opening(placed.grant.scope) for placed in grants)
     return [scope for scope in map(parse_scope, filter(None, openings)) if scope.about is not None]

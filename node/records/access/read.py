@@ -97,7 +97,7 @@ class RecordAccess:
 
     def follow_erasures(self) -> None:
         """Read the erasure journal's new lines into the index of entries with erased records."""
-        self.erased_entries.follow(self.bodies.erasure_journal, self.leaves_of)
+        self.erased_entries.follow(self.bodies.eraser.journal, self.leaves_of)
 
     def judge_key(self, key: bytes, day: int) -> Author | Violation:
         """Return the author with this key, or the violation if the log or a ban denies its rights."""
@@ -114,7 +114,8 @@ class RecordAccess:
         return [
             (placed, opening)
             for placed in self.sequencer.state.authority.grants.get(key, ())
-            if (opening := self.bodies.scope(placed.grant.scope)) and parse_scope(opening).unit in units
+            if (opening := self.bodies.scopes.opening(placed.grant.scope))
+            and parse_scope(opening).unit in units
         ]
 
     @property
@@ -183,7 +184,7 @@ class RecordAccess:
 
     def place_of(self, record: Record) -> Place | None:
         """Return the position of a record's entry in this agency's log; None if it is not there."""
-        stored = self.bodies.find(record.hash)
+        stored = self.bodies.places.find(record.hash)
         return None if stored is None else self.sequencer.find(stored.entry_id)
 
     def is_certified(self, record: Record) -> bool:
@@ -248,8 +249,8 @@ class RecordAccess:
         """
         entry_ids = dict[bytes, bytes]()
         if pseudonym is not None and self.contents.moved is None:
-            entry_ids = self.bodies.entries_under(self.data_keys.pseudonym_tag(pseudonym), hashes)
-        entry_ids |= self.bodies.entries_of(hashes - entry_ids.keys())
+            entry_ids = self.bodies.portfolios.entries_under(self.data_keys.pseudonym_tag(pseudonym), hashes)
+        entry_ids |= self.bodies.places.entries_of(hashes - entry_ids.keys())
         entries = self.sequencer.find_each(set(entry_ids.values()))
         return {name: entries.get(entry_id) for name, entry_id in entry_ids.items()}
 
@@ -309,14 +310,14 @@ class RecordAccess:
 
     def decrypt_ahead(self, pseudonym: bytes) -> Steps[object]:
         """Decrypt a pupil's records, which `portfolio` uses for as long as the caller holds the result."""
-        return self.bodies.decrypt_ahead(self.data_keys.pseudonym_tag(pseudonym))
+        return self.bodies.portfolios.decrypt_ahead(self.data_keys.pseudonym_tag(pseudonym))
 
     def can_decrypt_all(self, pseudonym: bytes) -> bool:
         """Return whether all records of a pupil can be decrypted.
 
         A record whose key was lost may be the record that ended a family's consent.
         """
-        return self.bodies.can_decrypt_all(self.data_keys.pseudonym_tag(pseudonym))
+        return self.bodies.portfolios.can_decrypt_all(self.data_keys.pseudonym_tag(pseudonym))
 
     def write_family_record(self, record: Record) -> None:
         """Write a record that a family asked for into the journal. On return it is safe on disk."""
@@ -397,8 +398,8 @@ class RecordAccess:
         self.journal.destroy(records)
 
     def erase(self, hashes: Iterable[bytes], *, is_misfiled: bool = False) -> None:
-        """Destroy stored records as `BodyStore.erase` does, and index their entries to notify schools."""
-        self.bodies.erase(hashes, is_misfiled=is_misfiled)
+        """Destroy stored records as `Eraser.erase` does, and index their entries to notify schools."""
+        self.bodies.eraser.erase(hashes, is_misfiled=is_misfiled)
         self.follow_erasures()
 
     def unlogged_day(self, record: Record) -> int:

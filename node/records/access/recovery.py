@@ -115,8 +115,8 @@ class Recovery:
             for key in registrars.intersection(placed.card.registrar_keys)
         }
         return {
-            "padding_seed": access.bodies.padding_seed(entry_id),
-            "hashes": [name for _, name in access.bodies.records_of(entry_id)],
+            "padding_seed": access.bodies.places.padding_seed(entry_id),
+            "hashes": [name for _, name in access.bodies.places.records_of(entry_id)],
             "grants": [[sequencer.leaf_at(placed.place).raw, opening] for placed, opening in grants],
             "cards": [sequencer.leaf_at(place).raw for place in sorted(set(cards.values()))],
         }

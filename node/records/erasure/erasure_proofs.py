@@ -146,7 +146,7 @@ class ErasureProofs:
         grants = list[tuple[bytes, bytes]]()
         for key in sorted({request.key for request in requests}):
             for placed in sequencer.state.authority.grants.get(key, ()):
-                opening = self.access.bodies.scope(placed.grant.scope)
+                opening = self.access.bodies.scopes.opening(placed.grant.scope)
                 if opening is not None and is_kept_by(pseudonym, parse_scope(opening).unit):
                     grants.append((sequencer.leaf_at(placed.place).raw, opening))
         return ErasureProof(

@@ -220,7 +220,7 @@ class RepeatedErasures:
         """Yield the records of a portfolio that staff have signed, with the day of the signature."""
         records = {**held.known, **{after.hash: after for _, after in held.ended.values()}}
         signed = {name for name, record in records.items() if record.request is None}
-        entries = self.access.bodies.entries_of(signed)
+        entries = self.access.bodies.places.entries_of(signed)
         leaves = {entry_id: self.access.sequencer.leaf_of(entry_id) for entry_id in set(entries.values())}
         for name, entry_id in entries.items():
             if (leaf := leaves[entry_id]) is not None:

@@ -47,12 +47,12 @@ class Retention:
         Another clock must have confirmed the day. After a long outage an estimate is weeks behind, and the
         notice period for a shorter retention would be over at once.
         """
-        self.access.bodies.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
+        self.access.bodies.retention.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
 
     def versions(self, day: int) -> list[SeenSchema]:
         """Return each roster's record schema with the day on which it was first seen, or else ``day``."""
         rosters = self.access.sequencer.state.authority.rosters
-        seen = self.access.bodies.rosters_seen()
+        seen = self.access.bodies.retention.rosters_seen()
         return [
             SeenSchema(record_schema=roster.record_schema, first_seen_day=seen.get(roster.hash, day))
             for roster in sorted(rosters.values(), key=lambda roster: roster.version)
@@ -63,7 +63,7 @@ class Retention:
 
         The work ends if a roster version arrives, because that may keep the records for longer.
         """
-        _, done = self.access.bodies.retention(_SCHEDULE) or (0, day)
+        _, done = self.access.bodies.retention.checked(_SCHEDULE) or (0, day)
         until = min(day, done + 1)
         versions = self.versions(day)
         yield from as_long_as(lambda: self.versions(day) == versions, self._advance(versions, until))
@@ -77,18 +77,18 @@ class Retention:
                 yield
         if self.access.has_left():
             yield from self._expire_in_journal(versions, day)
-        self.access.bodies.note_retention(_SCHEDULE, 0, day)
+        self.access.bodies.retention.note_checked(_SCHEDULE, 0, day)
 
     def _check_next(self, versions: Sequence[SeenSchema], months: int, name: str, day: int) -> int:
         """Check the next records that are older than ``months`` months; return how many were checked.
 
         Records that have expired before ``day`` are destroyed.
         """
-        start, _ = self.access.bodies.retention(name) or (0, day)
+        start, _ = self.access.bodies.retention.checked(name) or (0, day)
         leaf_of = cache(self.access.sequencer.leaf_of)
         doomed = list[Record]()
         places = list[int]()
-        for place, record_hash, entry_id in self.access.bodies.records_from(start):
+        for place, record_hash, entry_id in self.access.bodies.places.records_from(start):
             leaf = leaf_of(entry_id)
             if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
                 if day_number(kept_until(months, day_of(leaf.day))) >= day:
@@ -100,7 +100,7 @@ class Retention:
         if doomed:
             self.destroy(doomed)
         if places:
-            self.access.bodies.note_retention(name, places[-1] + 1, day)
+            self.access.bodies.retention.note_checked(name, places[-1] + 1, day)
         return len(places)
 
     def _expire_in_journal(self, versions: Sequence[SeenSchema], day: int) -> Steps[None]:

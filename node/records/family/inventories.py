@@ -72,7 +72,7 @@ class Inventories:
             self._at = head
             self._signed_roots = {}
         tag = self._access.data_keys.pseudonym_tag(pseudonym)
-        if head == self._first or not self._access.bodies.can_decrypt_all(tag):
+        if head == self._first or not self._access.bodies.portfolios.can_decrypt_all(tag):
             return []
         inventory = sign_inventory(
             self._system(),
@@ -87,7 +87,7 @@ class Inventories:
 
     def proof_of(self, record: Record) -> bytes | None:
         """Return the proof for outsiders that a record is in this log; None if the log lacks the record."""
-        place = self._access.bodies.find(record.hash)
+        place = self._access.bodies.places.find(record.hash)
         receipt = None if place is None else self._access.sequencer.receipt(place.entry_id)
         if place is None or receipt is None:
             return None
@@ -113,9 +113,9 @@ class Inventories:
 
     def _stored(self, pseudonym: bytes) -> list[tuple[Record, bytes]]:
         """Return the child's stored records with the ids of their entries, in the order of the log."""
-        stored = self._access.bodies.records_under(self._access.data_keys.pseudonym_tag(pseudonym))
+        stored = self._access.bodies.portfolios.records_under(self._access.data_keys.pseudonym_tag(pseudonym))
         records = [record for record in stored if record.pseudonym == pseudonym]  # a tag may be shared
-        entry_of = self._access.bodies.entries_of({record.hash for record in records})
+        entry_of = self._access.bodies.places.entries_of({record.hash for record in records})
         return [(record, entry_of[record.hash]) for record in records if record.hash in entry_of]
 
     def _rows(
@@ -138,6 +138,6 @@ class Inventories:
     def _hashes(self, entry_id: bytes) -> list[bytes]:
         """Return the hashes of all records in an entry, including padding."""
         bodies = self._access.bodies
-        real = [name for _, name in bodies.records_of(entry_id)]
-        seed = bodies.padding_seed(entry_id) or b""
+        real = [name for _, name in bodies.places.records_of(entry_id)]
+        seed = bodies.places.padding_seed(entry_id) or b""
         return list(PrivateBodies(padding_seed=seed, records=(), gone=real).hashes)

@@ -297,7 +297,7 @@ class Proposals:
 
     @property
     def _store(self) -> ProposalStore:
-        return ProposalStore(self.access.database, self.access.data_keys, self.access.bodies.erasure_journal)
+        return ProposalStore(self.access.database, self.access.data_keys, self.access.bodies.eraser.journal)
 
 
 def _why_closed(portfolio: Portfolio) -> str:

@@ -54,6 +54,7 @@ from node.records.store.access_log import PendingUnder
 from node.records.store.datakeys import KeyStore
 from node.records.store.moved_records import MovedRecords
 from node.records.store.records import BodyStore, StoredBody, StoredEntry
+from node.records.store.scopes import Scopes
 from pledger.protocol.submission import Submission
 
 _FORM = "form "
@@ -137,7 +138,7 @@ class Admission:
         Nothing is read about portfolios in which the author must not write.
         """
         entry_ids = {submission.entry.header.entry_id for submission in submissions}
-        self._held = self._bodies.held_entries(entry_ids)
+        self._held = self._bodies.places.held_entries(entry_ids)
         if self._moved is not None:
             self._held |= self._moved.in_earlier_eras(entry_ids)
         records = list[Record]()
@@ -181,7 +182,7 @@ class Admission:
         if isinstance(submission, JudgedSubmission):
             stored = self._stored(private, entry_id, record_schema, place)
             return replace(stored, summaries=submission.summaries)
-        if violations := lost_rights(self._bodies, author):
+        if violations := lost_rights(self._bodies.scopes, author):
             return violations
         records, changed = self._judge_each(private.records, author, record_schema, judged.leaf.day)
         if violations := [breach for _, breaches in records for breach in breaches]:
@@ -205,7 +206,7 @@ class Admission:
         entry_id = leaf.header.entry_id
         if submission.private is None:
             return self._scopes_again(submission, leaf, place)
-        if self._bodies.held_entries([entry_id]) and not self._bodies.find(
+        if self._bodies.places.held_entries([entry_id]) and not self._bodies.places.find(
             submission.private.records[0].hash
         ):
             return None  # anybody can add a record to a public header, and the root costs 4,096 hashes
@@ -220,13 +221,16 @@ class Admission:
         The author sends no content of records that were erased here.
         """
         sent = {record.hash for record in private.records}
-        absent = [name for _, name in self._bodies.records_of(entry_id) if name not in sent]
+        absent = [name for _, name in self._bodies.places.records_of(entry_id) if name not in sent]
         return replace(private, gone=absent)
 
     def _scopes_again(self, submission: Submission, leaf: Leaf, place: Place) -> StoredEntry | None:
         """Return the clear text of granted rights that this node lost and the author has resent, or None."""
         sent = {scope_commitment(opening): opening for opening in submission.scopes}
-        lost = {commitment: sent[commitment] for commitment in lost_scopes(leaf, self._bodies) & sent.keys()}
+        lost = {
+            commitment: sent[commitment]
+            for commitment in lost_scopes(leaf, self._bodies.scopes) & sent.keys()
+        }
         return StoredEntry(entry_id=leaf.header.entry_id, place=place, scopes=lost) if lost else None
 
     def judge_each(
@@ -253,7 +257,7 @@ class Admission:
         left.
         """
         pupils = self._pupils_under(record_schema)
-        misfiled = self._bodies.misfiled(map(pupils.tag, records))
+        misfiled = self._bodies.eraser.misfiled(map(pupils.tag, records))
         endings: dict[bytes, Record | None] = {}
         ended_of: dict[bytes, dict[bytes | None, Record]] = {}
         for record in records:
@@ -323,7 +327,7 @@ class Admission:
         if not is_feed(scopes):
             return RecordAuthor(key_role=author.key_role, scopes=scopes)
         replaced = {record.supersedes for record in records if record.supersedes}
-        entries = self._bodies.entries_of(replaced)
+        entries = self._bodies.places.entries_of(replaced)
         leaves = {entry_id: self._leaf_of(entry_id) for entry_id in set(entries.values())}
         own_entries = {name for name, leaf in leaves.items() if leaf and leaf.header.author == author.key}
         own = {name for name, entry_id in entries.items() if entry_id in own_entries}
@@ -377,7 +381,7 @@ class Admission:
         """Return whether another record has the key of ``record``: waiting, on any branch, or erased."""
         if (self._owner_of(alias, owners) or record).hash != record.hash:
             return True
-        if not self._bodies.is_key_used(self._alias_tag(alias)):
+        if not self._bodies.portfolios.is_key_used(self._alias_tag(alias)):
             return False
         return {stored.hash for stored in self.all_found_by(alias)} != {record.hash}
 
@@ -391,7 +395,7 @@ class Admission:
 
     def scopes_of(self, author: Author) -> tuple[Scope, ...]:
         """Return the author's valid rights (role, school, kinds), as far as their clear text is stored."""
-        return opened_scopes(self._bodies, author)
+        return opened_scopes(self._bodies.scopes, author)
 
     def found_by(self, alias: str) -> Record | None:
         """Find the first logged record with a lookup name, such as a family's key (`aliases_of`), or None."""
@@ -399,13 +403,13 @@ class Admission:
 
     def all_found_by(self, alias: str) -> list[Record]:
         """Return all logged records with a lookup name, in the order of the log."""
-        records = self._bodies.records_under(self._alias_tag(alias))
+        records = self._bodies.portfolios.records_under(self._alias_tag(alias))
         return [record for record in records if alias in aliases_of(record)]
 
     def known_among(self, aliases: Sequence[str]) -> list[str]:
         """Return those lookup names (`aliases_of`) under which a stored record may be found."""
         tags = {self._alias_tag(alias): alias for alias in aliases}
-        return [tags[tag] for tag in self._bodies.pseudonyms_among(tags)]
+        return [tags[tag] for tag in self._bodies.portfolios.pseudonyms_among(tags)]
 
     def portfolio(self, pseudonym: bytes, record_schema: RecordSchema) -> Portfolio:
         """Decrypt a pupil's stored records, and build the pupil's portfolio from them."""
@@ -559,19 +563,19 @@ def _split_by_right(writer: RecordAuthor, records: Iterable[Record]) -> tuple[li
 _NONE: Sequence[Violation] = ()
 
 
-def lost_scopes(leaf: Leaf, bodies: BodyStore) -> set[bytes]:
+def lost_scopes(leaf: Leaf, scopes: Scopes) -> set[bytes]:
     """Return the hashes of the rights that an entry grants and whose clear text this node lacks.
 
     Without the clear text, nobody can write with the grant.
     """
     records = map(parse_governance, leaf.entry.bodies)
     granted = {record.scope for record in records if isinstance(record, Grant)}
-    return {scope for scope in granted if bodies.scope(scope) is None}
+    return {scope for scope in granted if scopes.opening(scope) is None}
 
 
-def lost_rights(bodies: BodyStore, author: Author) -> list[Violation]:
+def lost_rights(scopes: Scopes, author: Author) -> list[Violation]:
     """Return a violation if this node has lost the clear text of all the grants of a member of staff."""
-    if not author.grants or any(bodies.scope(grant.scope) for grant in author.grants):
+    if not author.grants or any(scopes.opening(grant.scope) for grant in author.grants):
         return []
     text = Sentence(
         "the node has lost your rights. Tell the registrar your school and role, and ask to have key {key} "
@@ -581,9 +585,9 @@ def lost_rights(bodies: BodyStore, author: Author) -> list[Violation]:
     return [violation("scope.opening", text)]
 
 
-def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:
+def opened_scopes(scopes: Scopes, author: Author) -> tuple[Scope, ...]:
     """Return an author's rights (role, school, kinds), as far as their clear text is stored."""
-    openings = (bodies.scope(grant.scope) for grant in author.grants)
+    openings = (scopes.opening(grant.scope) for grant in author.grants)
     return usable_scopes(tuple(parse_scope(opening) for opening in openings if opening is not None))
 
 

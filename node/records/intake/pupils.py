@@ -37,7 +37,8 @@ from ledger.records.requests import KEY_KIND
 from ledger.schema.record_types import RecordSchema
 from node.records.store.datakeys import KeyStore
 from node.records.store.moved_records import MovedRecords, StoredRecord
-from node.records.store.records import PREFIX_BYTES, BodyStore
+from node.records.store.portfolio_index import PREFIX_BYTES
+from node.records.store.records import BodyStore
 
 DISPLACED_MAX = 64
 """Most displaced records that a row lists. With more, the row says only that there are many."""
@@ -84,7 +85,7 @@ class Pupils:
             return
         self._read_pupils({record.pseudonym for record in new})
         identity_tags = {record.hash: self._identity_tag(record) for record in new}
-        self._held |= self._bodies.held(
+        self._held |= self._bodies.portfolios.held(
             (self[record.pseudonym].tag, identity_tags[record.hash]) for record in new
         )
         self._tags |= identity_tags
@@ -110,7 +111,9 @@ class Pupils:
         if not self._held:
             return {}
         held = [record for record in records if self.is_held(self.tag(record)) and is_routine(record)]
-        bodies = self._bodies.bodies_with({(self[record.pseudonym].tag, self.tag(record)) for record in held})
+        bodies = self._bodies.portfolios.bodies_with(
+            {(self[record.pseudonym].tag, self.tag(record)) for record in held}
+        )
         return {tag: [parse_record(body.owner, body.shown) for body in some] for tag, some in bodies.items()}
 
     def is_same_fact(self, record: Record, other: Record) -> bool:
@@ -150,7 +153,7 @@ class Pupils:
         pupil = self[pseudonym]
         if pupil.listed is None:
             return None
-        stored = self._bodies.records_among(pupil.tag, pupil.listed)
+        stored = self._bodies.portfolios.records_among(pupil.tag, pupil.listed)
         records = [record for record in stored if record.pseudonym == pseudonym]
         if self._moved is None:
             return records
@@ -160,7 +163,7 @@ class Pupils:
         """Return whether a repair has moved or rejected any record of a pupil with these hash prefixes."""
         if self._moved is None or not prefixes:
             return False
-        records = self._bodies.records_among(tag, prefixes)
+        records = self._bodies.portfolios.records_among(tag, prefixes)
         return self._moved.in_order_if_unmoved(self._with_entries(records)) is None
 
     def portfolio_and_prefixes(
@@ -180,7 +183,7 @@ class Pupils:
             for record in records
             if record.hash not in holders and is_routine_kind(record.kind) and self._identity(record)
         )
-        if not self._bodies.can_decrypt_all(self._keys.pseudonym_tag(pseudonym)):
+        if not self._bodies.portfolios.can_decrypt_all(self._keys.pseudonym_tag(pseudonym)):
             return portfolio, displaced, None
         listed = frozenset(record.hash[:PREFIX_BYTES] for record in records if record.kind in LISTED_KINDS)
         return portfolio, displaced, listed
@@ -192,7 +195,7 @@ class Pupils:
             self._known[pseudonym] = StoredPupil(self, pseudonym, tag, rows.get(tag, b""))
 
     def _stored_records(self, pseudonym: bytes) -> list[Record]:
-        records = self._bodies.records_under(self._keys.pseudonym_tag(pseudonym))
+        records = self._bodies.portfolios.records_under(self._keys.pseudonym_tag(pseudonym))
         return [record for record in records if record.pseudonym == pseudonym]  # pseudonyms may share a tag
 
     def _fold(self, records: Sequence[Record]) -> Portfolio:
@@ -204,7 +207,7 @@ class Pupils:
         return add_all(Portfolio(record_schema=self.record_schema, stolen=stolen), records)
 
     def _with_entries(self, records: Sequence[Record]) -> list[StoredRecord]:
-        entry_ids = self._bodies.entries_of({record.hash for record in records})
+        entry_ids = self._bodies.places.entries_of({record.hash for record in records})
         return [StoredRecord(record, entry_ids[record.hash]) for record in records]
 
     def _identity_tag(self, record: Record) -> bytes:

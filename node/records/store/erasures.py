@@ -3,7 +3,7 @@
 An operator may restore a database from last week's copy. The copy still has the data that was destroyed
 since. So the node writes each erasure into this journal first, then into both databases. Each database notes
 how far it has followed the journal. When a node opens a restored database, the node first destroys the listed
-data again, and only then reads or serves anything (`node.records.store.records`).
+data again, and only then reads or serves anything (`node.records.store.eraser`).
 
 A line is ``record`` or ``misfiled`` with the hash of a record, or ``key`` with the number of a data key, and
 ends with its CRC-32: a flipped bit would spare an erased record, or destroy the key of another record. The

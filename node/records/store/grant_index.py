@@ -14,7 +14,7 @@ from ledger.governance.events import Grant, parse_scope
 from ledger.records.rights import mark_of
 from ledger.schema.vocabulary import Scope
 from node.records.store.datakeys import KeyStore
-from node.records.store.records import BodyStore
+from node.records.store.scopes import Scopes
 from node.store.database import Database, Schema
 
 SCHEMA = Schema(
@@ -44,10 +44,10 @@ class GrantIndex:
     A ``mark`` is the hash of the school's code (`ledger.records.rights.mark_of`).
     """
 
-    def __init__(self, database: Database, data_keys: KeyStore, bodies: BodyStore) -> None:
+    def __init__(self, database: Database, data_keys: KeyStore, scopes: Scopes) -> None:
         self._database = database
         self._keys = data_keys
-        self._bodies = bodies
+        self._scopes = scopes
         self._newest: dict[bytes, Scope | None] = {}
         """The results of `newest_scope` for the authority ``_newest_at``. A page needs them many times."""
         self._newest_at: Authority | None = None
@@ -55,7 +55,7 @@ class GrantIndex:
     def add(self, grants: Iterable[Grant]) -> None:
         """Index the grants whose rights are stored in clear text, inside the caller's transaction."""
         for grant in grants:
-            if opening := self._bodies.scope(grant.scope):
+            if opening := self._scopes.opening(grant.scope):
                 school = _tag(self._keys, mark_of(parse_scope(opening).unit))
                 name = self._name_of(grant)
                 masked_key = self._keys.masked(name, grant.key)
@@ -90,7 +90,7 @@ class GrantIndex:
                 placed for key in self.keys_at([mark], authority) for placed in valid_grants(authority, key)
             ]
             grants.sort(key=lambda placed: placed.place)
-            openings = (self._bodies.scope(placed.grant.scope) for placed in reversed(grants))
+            openings = (self._scopes.opening(placed.grant.scope) for placed in reversed(grants))
             scopes = map(parse_scope, filter(None, openings))
             named = (scope for scope in scopes if scope.about is not None and mark_of(scope.unit) == mark)
             self._newest[mark] = next(named, None)

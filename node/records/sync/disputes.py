@@ -63,7 +63,7 @@ class Disputes:
         waiting = [record.hash for record in access.journal.pending_of(pseudonym) if not is_plain(record)]
         # In a repaired log, the same events as for the summaries change which stored records count.
         history = None if moved is None else (moved.mark(), access.bodies.summaries.forgotten)
-        version = (access.bodies.version_of(tag), waiting, history)
+        version = (access.bodies.portfolios.version_of(tag), waiting, history)
         if tag not in self._cache or self._cache[tag].version != version:
             if len(self._cache) >= PUPILS_MAX:
                 self._cache.clear()

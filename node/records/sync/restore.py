@@ -262,7 +262,7 @@ class CatchingUp:
         sequencer = self.access.sequencer
         grants = sequencer.state.authority.grants.get(key, ())
         revoked = sequencer.state.authority.revoked.get(key)
-        openings = [self.access.bodies.scope(placed.grant.scope) for placed in grants]
+        openings = [self.access.bodies.scopes.opening(placed.grant.scope) for placed in grants]
         is_gone = revoked is not None and sequencer.leaf_at(revoked).day < loss.since
         earlier = (placed.grant for placed in grants if placed.place < loss.place)
         return _StaffMember(

@@ -57,7 +57,7 @@ def held(agency: Agency) -> list[tuple[str, int]]:
             name: node.records.requests.access.data_keys.pseudonym_tag(pseudonym)
             for name, pseudonym in pseudonyms.items()
         }
-        found = [(name, len(node.stores.bodies.records_under(tag))) for name, tag in tags.items()]
+        found = [(name, len(node.stores.bodies.portfolios.records_under(tag))) for name, tag in tags.items()]
         return [*found, ("log", node.own.sequencer.state.size)]
     finally:
         node.close()

@@ -189,7 +189,10 @@ def test_the_delay_of_a_shorter_retention_begins_only_by_a_confirmed_clock(lone:
     lone.wait(45 * 86_400)
     district = lone.start("district", 1)
     lone.wait(120)
-    assert agency.world.roster.hash not in district.node.stores.bodies.rosters_seen()
+    assert agency.world.roster.hash not in district.node.stores.bodies.retention.rosters_seen()
     _send(district, agency.enrol("anna"))
     lone.wait(120)
-    assert district.node.stores.bodies.rosters_seen()[agency.world.roster.hash] >= FIRST_HOUR // 24 + 45
+    assert (
+        district.node.stores.bodies.retention.rosters_seen()[agency.world.roster.hash]
+        >= FIRST_HOUR // 24 + 45
+    )

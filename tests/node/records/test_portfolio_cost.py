@@ -124,7 +124,7 @@ def test_the_state_of_a_slip_needs_no_marks(tmp_path: Path, era: Era) -> None:
         steps_with_marks(tmp_path, count, lambda parent: partial(parent.ask, "slip_state"), era)
         for count in (2, 60)
     )
-    decrypting = "node/records/store/records.py:BodyStore._unlock"
+    decrypting = "node/records/store/body_encryption.py:unlock_body"
     assert 0 < few[decrypting] == many[decrypting]
 
 

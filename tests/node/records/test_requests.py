@@ -69,7 +69,7 @@ def test_each_school_is_told_what_was_destroyed_of_its_own_entries(local: LocalA
     local.take(own, other, local.agency.grant("elsewhere", unit="school-2"))
     assert own.private is not None
     gone = own.private.records[2].hash
-    local.node.stores.bodies.erase([gone])
+    local.node.stores.bodies.eraser.erase([gone])
     asked = [submission.entry.header.entry_id for submission in (own, other)] + [seed("no entry")]
     for name, known in (("clerk", {gone}), ("coach", {gone}), ("elsewhere", set[bytes]())):
         person = local.person(name)
@@ -123,7 +123,7 @@ def test_a_check_says_that_the_very_fact_was_taken_back(local: LocalAgency, reas
     withdrawal = record(supersedes=ANNA[2].hash, number=9, period=ANNA[2].period, reason_code=reason)
     local.enter(withdrawal)
     if reason == "misfiled":
-        local.node.stores.bodies.erase([ANNA[2].hash], is_misfiled=True)
+        local.node.stores.bodies.eraser.erase([ANNA[2].hash], is_misfiled=True)
     for again in (mark("anna", number=1), mark("anna", number=2, value="2")):
         asked = local.person().check(again, mark("anna", "physics"))
         assert isinstance(asked, list)
@@ -209,7 +209,7 @@ def _forbidden(local: LocalAgency) -> dict[str, Response]:
     }
     local.enter(taken_back, number=9)
     answers["withdrawn"] = try_to_read(local.person(), ANNA[2].hash)
-    local.node.stores.bodies.erase([ANNA[1].hash])
+    local.node.stores.bodies.eraser.erase([ANNA[1].hash])
     answers["erased"] = try_to_read(local.person(), ANNA[1].hash)
     return answers
 

@@ -178,13 +178,13 @@ def test_a_key_that_is_destroyed_during_an_answer_is_never_skipped(pair: Pair) -
     assert pair.ask("shown", link, meanwhile=pair.log_journal) == PASSED_ON
     keys._spare.clear()
     pair.school.enter(new := mark("anna", "art", number=9), number=9)
-    assert pair.ask(meanwhile=lambda: pair.school.node.stores.bodies.erase([new.hash])) == PASSED_ON
+    assert pair.ask(meanwhile=lambda: pair.school.node.stores.bodies.eraser.erase([new.hash])) == PASSED_ON
 
 
 def test_no_data_key_record_or_destroyed_wrapping_key_stays_in_memory(pair: Pair) -> None:
     view, stores = pair.reader._databases, pair.school.node.stores
     assert view is not None
-    stores.bodies.erase([ANNA[2].hash])
+    stores.bodies.eraser.erase([ANNA[2].hash])
     for day in (0, 15, 30):
         finish(stores.data_keys.rotate_if_due(DAY + day, stores.erasures.size))
     assert pair.ask() == PASSED_ON
@@ -194,7 +194,7 @@ def test_no_data_key_record_or_destroyed_wrapping_key_stays_in_memory(pair: Pair
     gc.disable()
     try:
         assert pair.ask() == PASSED_ON, "after it has decrypted all records"
-        assert not view.keys._open_rows and not view._router.access.bodies._decrypted
+        assert not view.keys._open_rows and not view._router.access.bodies.portfolios._decrypted
     finally:
         gc.enable()
 

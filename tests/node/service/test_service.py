@@ -113,7 +113,7 @@ def test_an_exception_fails_only_one_submission_of_a_commit(
         break_function(patch, target, lambda *given: any(mark in repr(given) for mark in marks))
         assert submit_together(district, batch) == [200, 200, 500, 200, 200]
     assert unforeseen["request"] and district.held("district") == size + 4
-    assert not district.node.stores.bodies.held_entries([bad.entry.header.entry_id])
+    assert not district.node.stores.bodies.places.held_entries([bad.entry.header.entry_id])
     assert district.submit(bad) == 200
 
 

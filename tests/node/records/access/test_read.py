@@ -46,7 +46,7 @@ class WatchedAgency(LocalAgency):
     def family_sees(self, pupil: str = "anna") -> list[Record]:
         """Return the access records among all that the node holds about a pupil."""
         bodies, keys = self.node.stores.bodies, self.node.records.requests.access.data_keys
-        found = bodies.records_under(keys.pseudonym_tag(portfolio_of(pupil)))
+        found = bodies.portfolios.records_under(keys.pseudonym_tag(portfolio_of(pupil)))
         return [record for record in found if record.kind == "access"]
 
     def leaves(self) -> list[Leaf]:
@@ -335,13 +335,16 @@ def test_only_the_listed_modules_open_bodies() -> None:
     opening = {
         path.relative_to(REPOSITORY).as_posix()
         for path in (REPOSITORY / "node").rglob("*.py")
-        if re.search(r"\bbodies\.get\(|_open_body\(|journal\.waiting\(", path.read_text())
+        if re.search(r"\bbodies\.get\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
     }
     # admission judges by them, hourly_entry enters the journal, retention destroys, and a backup is proved by
     # what opens: none of these answers anybody
     assert opening == {
         "node/records/intake/admission.py",
+        "node/records/store/body_encryption.py",
+        "node/records/store/portfolio_index.py",
         "node/records/store/records.py",
+        "node/records/store/scopes.py",
         "node/records/access/hourly_entry.py",
         "node/records/access/read.py",
         "node/records/erasure/retention.py",
@@ -424,7 +427,7 @@ def test_a_misfiled_body_that_a_reader_of_the_file_keeps_alive_is_tried_again(
     [
         ("ErasureJournal.add", "held"),
         ("KeyStore.blank", "erased"),
-        ("BodyStore._delete", "erased"),
+        ("Eraser._delete", "erased"),
         ("SqliteDatabase.checkpoint", "erased"),
     ],
 )
@@ -434,7 +437,7 @@ def test_kill_9_at_the_moment_of_the_erasure(tmp_path: Path, moment: str, state:
     script = (
         "import os, signal, sys\n"
         "from pathlib import Path\n"
-        "from node.records.store.records import BodyStore, ErasureJournal, KeyStore\n"
+        "from node.records.store.eraser import Eraser, ErasureJournal, KeyStore\n"
         "from node.store.sqlite import SqliteDatabase\n"
         "from tests.support.agencies import found_agencies, records_of\n"
         "from tests.support.staff_requests import take\n"

@@ -20,7 +20,7 @@ from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from node.records.erasure.retention import Retention
-from node.records.store.records import BodyStore
+from node.records.store.portfolio_index import PortfolioIndex
 from node.turns import finish
 from pledger.errors import Usage
 from pledger.protocol.signed_request import Asker, ask_staff
@@ -41,13 +41,13 @@ def shown(school: School, fact: Record) -> SavedRecords:
 
 def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
     """Make the node hide a record, and return a function that ends the hiding."""
-    held = BodyStore.records_under
+    held = PortfolioIndex.records_under
 
-    def without(self: BodyStore, tag: bytes) -> list[Any]:
+    def without(self: PortfolioIndex, tag: bytes) -> list[Any]:
         return [record for record in held(self, tag) if record.hash != hidden.hash]
 
-    monkeypatch.setattr(BodyStore, "records_under", without)
-    return lambda: monkeypatch.setattr(BodyStore, "records_under", held)
+    monkeypatch.setattr(PortfolioIndex, "records_under", without)
+    return lambda: monkeypatch.setattr(PortfolioIndex, "records_under", held)
 
 
 def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: School, parent: Parent) -> None:
@@ -149,7 +149,7 @@ def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
 def test_a_node_signs_nothing_that_it_might_contradict(school: School, parent: Parent) -> None:
     """After a start or an erasure the node signs no inventory until the log has grown."""
     assert parse_saved(save(parent)).inventory is not None
-    school.node.stores.bodies.erase([ANNA[2].hash])
+    school.node.stores.bodies.eraser.erase([ANNA[2].hash])
     assert parse_saved(save(parent)).inventory is None
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS) is not None
     assert parse_saved(save(parent)).inventory is not None

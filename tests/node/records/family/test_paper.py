@@ -666,7 +666,7 @@ def test_no_key_is_accepted_twice(
     for hour in (1, 2, 3) if state != "waiting" else ():
         office.later(hours=hour)
     if state == "erased":
-        school.node.stores.bodies.erase([old.hash])
+        school.node.stores.bodies.eraser.erase([old.hash])
         school.restart()
         office.clerk.node = school.node
     assert other.open(spent) == "node.unreadable"

@@ -305,7 +305,7 @@ def test_posting_again_restores_only_what_is_missing(local: LocalAgency) -> None
     local.take(submission)
     lost, erased, held = (record.hash for record in submission.private.records)  # type: ignore[union-attr]
     bodies = local.node.stores.bodies
-    bodies.erase([erased])
+    bodies.eraser.erase([erased])
     _lose_body(local, lost)
     assert list(map(bodies.state, (lost, erased, held))) == ["missing", "erased", "held"]
     rows = set(dump(local.agency.log_path))

@@ -92,7 +92,7 @@ def test_an_erased_record_is_not_asked_for_and_does_not_come_back(local: AgencyW
     bodies = local.node.stores.bodies
     take(local.node, agency, vera)
     gone = [records_in(boris)[2], records_in(vera)[2]]
-    bodies.erase([record.hash for record in gone])
+    bodies.eraser.erase([record.hash for record in gone])
     local.put_back()
     bodies = local.node.stores.bodies
     assert local.listed() == {id_of(vera)}

@@ -76,7 +76,7 @@ def take_step(school: SummarySchool, word: str, what: Any) -> None:
         school.expire(*(made[-1 - what % len(made)] for made in school.made.values() if made))
     elif word == "erase":
         signed = [record for pupil in PUPILS for record in school.made[pupil]]
-        school.bodies.erase([record.hash for record in signed[what : what + 1]])
+        school.bodies.eraser.erase([record.hash for record in signed[what : what + 1]])
     else:
         entries = [(clerk, school.entry(facts, clerk)) for clerk, facts in what]
         expected = school.verdicts(entries)
@@ -132,7 +132,7 @@ def test_a_body_that_comes_back_is_not_hidden_by_a_summary_made_without_it(schoo
 def _forget(school: SummarySchool, entry: Submission) -> None:
     """Delete an entry's private rows, as if the leaf had been fetched back from peers."""
     database = school.node.stores.database
-    found = school.bodies.find(entry.private.records[0].hash)  # type: ignore[union-attr]
+    found = school.bodies.places.find(entry.private.records[0].hash)  # type: ignore[union-attr]
     assert found is not None
     places = "BETWEEN (SELECT place FROM body_entry WHERE entry_id = ?) AND "
     places += "(SELECT place FROM body_entry WHERE entry_id = ?) + 4095"
@@ -224,7 +224,7 @@ def test_a_summary_goes_with_the_record_that_it_followed_from(school: SummarySch
     database = school.node.stores.database
     before = database.row("SELECT data_key, sealed FROM summaries WHERE pseudonym = ?", (tag,))
     assert before is not None and b"2024-08-31" in school.bodies.summaries.read([tag]).get(tag, b"")
-    school.bodies.erase([early.hash])
+    school.bodies.eraser.erase([early.hash])
     school.check_rows()
     assert not isinstance(school.keys.key(before[0]), bytes)
     folder = school.agency.log_path.parent
@@ -245,7 +245,7 @@ def test_no_summary_is_left_under_a_key_that_outlives_the_record(school: Summary
             "UPDATE record SET data_key = NULL, sealed = NULL WHERE record_hash = ?", (record_hash,)
         )
     assert school.refusals(entry) == [[]]
-    school.bodies.erase([record_hash])
+    school.bodies.eraser.erase([record_hash])
     assert not [number for (number,) in rows if isinstance(school.keys.key(number), bytes)]
 
 

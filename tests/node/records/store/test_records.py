@@ -22,17 +22,11 @@ from ledger.origin import Place
 from ledger.records.record import hash_of_parts
 from ledger.tlog import merkle
 from node.records.store import datakeys
+from node.records.store.body_encryption import PADDING_STEP_BYTES, Body
 from node.records.store.datakeys import KeyAbsence, KeyStore
 from node.records.store.erasures import ErasureJournal
-from node.records.store.records import (
-    PADDING_STEP_BYTES,
-    SCHEMA,
-    Body,
-    BodyStore,
-    RecordPlace,
-    StoredBody,
-    StoredEntry,
-)
+from node.records.store.record_places import RecordPlace
+from node.records.store.records import SCHEMA, BodyStore, StoredBody, StoredEntry
 from node.records.store.wrapping_keys import WrappingKeys
 from node.store import logs
 from node.store.connect import open_database
@@ -112,7 +106,7 @@ class NodeStores:
 
     def listed(self, tag: bytes) -> list[bytes]:
         """Return the hashes of the records that a pseudonym's tag finds."""
-        return [record.hash for record in self.bodies.records_under(tag)]
+        return [record.hash for record in self.bodies.portfolios.records_under(tag)]
 
     def sequence(self, entry: StoredEntry) -> None:
         """Store an entry and a leaf in the same transaction, as the sequencer does."""
@@ -183,7 +177,7 @@ def test_bodies_come_back_byte_for_byte_after_a_restart(node: NodeStores) -> Non
     for record in entry.records:
         assert node.bodies.get(record.record_hash) == body_of(record)
         assert node.bodies.state(record.record_hash) == "held"
-    assert node.bodies.padding_seed(entry.entry_id) == entry.padding_seed
+    assert node.bodies.places.padding_seed(entry.entry_id) == entry.padding_seed
 
 
 @on_both
@@ -193,13 +187,13 @@ def test_a_record_is_found_by_its_hash(node: NodeStores) -> None:
     for entry in (*entries, late):
         node.put(entry)
         for record in entry.records:
-            assert node.bodies.find(record.record_hash) == RecordPlace(
+            assert node.bodies.places.find(record.record_hash) == RecordPlace(
                 entry_id=entry.entry_id, place=entry.place, position=record.position
             )
-        assert node.bodies.records_of(entry.entry_id) == [
+        assert node.bodies.places.records_of(entry.entry_id) == [
             (record.position, record.record_hash) for record in entry.records
         ]
-    assert node.bodies.find(b"?" * 32) is None and node.bodies.records_of(b"?" * 32) == []
+    assert node.bodies.places.find(b"?" * 32) is None and node.bodies.places.records_of(b"?" * 32) == []
 
 
 @on_both
@@ -208,13 +202,13 @@ def test_single_facts_and_changes_are_found_without_reading_a_portfolio(node: No
     node.put(entry)
     kept, gone = entry.records
     pairs = [(record.pseudonym_tag, record.identity_tag) for record in entry.records]
-    before = [node.bodies.version_of(tag) for tag, _ in pairs]
+    before = [node.bodies.portfolios.version_of(tag) for tag, _ in pairs]
     assert node.bodies.with_lost_bodies([entry.entry_id]) == []
-    node.bodies.erase([gone.record_hash])
-    assert node.bodies.bodies_with(pairs) == {kept.identity_tag: [body_of(kept)]}
-    assert node.bodies.entries_of({kept.record_hash, b"?" * 32}) == {kept.record_hash: entry.entry_id}
+    node.bodies.eraser.erase([gone.record_hash])
+    assert node.bodies.portfolios.bodies_with(pairs) == {kept.identity_tag: [body_of(kept)]}
+    assert node.bodies.places.entries_of({kept.record_hash, b"?" * 32}) == {kept.record_hash: entry.entry_id}
     assert node.bodies.with_lost_bodies([b"?" * 32, entry.entry_id]) == [entry.entry_id]
-    assert [node.bodies.version_of(tag) for tag, _ in pairs] == [before[0], (0, 0)] != before
+    assert [node.bodies.portfolios.version_of(tag) for tag, _ in pairs] == [before[0], (0, 0)] != before
 
 
 @on_both
@@ -241,14 +235,17 @@ def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: NodeS
             node.bodies.put([entry])
             assert node.bodies.get(record.record_hash) == body_of(record)
             assert node.listed(record.pseudonym_tag) == [record.record_hash]
-            assert node.bodies.scope(b"c" * 32) == b"opening"
+            assert node.bodies.scopes.opening(b"c" * 32) == b"opening"
             raise RuntimeError("refused")
 
     with pytest.raises(RuntimeError):
         fail()
-    assert node.bodies.state(record.record_hash) == "missing" and node.bodies.find(record.record_hash) is None
-    assert node.listed(record.pseudonym_tag) == [] and node.bodies.records_of(entry.entry_id) == []
-    assert node.bodies.scope(b"c" * 32) is None
+    assert (
+        node.bodies.state(record.record_hash) == "missing"
+        and node.bodies.places.find(record.record_hash) is None
+    )
+    assert node.listed(record.pseudonym_tag) == [] and node.bodies.places.records_of(entry.entry_id) == []
+    assert node.bodies.scopes.opening(b"c" * 32) is None
     node.put(entry)
     assert node.bodies.get(record.record_hash) == body_of(record)
 
@@ -282,10 +279,10 @@ def test_a_record_that_stands_in_two_entries_has_one_body(node: NodeStores) -> N
     node.put(entry)
     assert node.put(again) == ()
     assert node.listed(record.pseudonym_tag) == [record.record_hash]
-    assert node.bodies.records_of(again.entry_id) == [(3, record.record_hash)]
-    place = node.bodies.find(record.record_hash)
+    assert node.bodies.places.records_of(again.entry_id) == [(3, record.record_hash)]
+    place = node.bodies.places.find(record.record_hash)
     assert place is not None and place.entry_id == entry.entry_id
-    node.bodies.erase([record.record_hash])
+    node.bodies.eraser.erase([record.record_hash])
     assert node.bodies.state(record.record_hash) == "erased"
 
 
@@ -294,33 +291,33 @@ def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: NodeStores) -> 
     entry = node.entry(0, [pseudonym(number) for number in range(8)])
     other = replace(entry, entry_id=b"2" * 32)
     node.put(entry)
-    other = replace(other, place=node.bodies.free_place(entry.place, other.entry_id))
+    other = replace(other, place=node.bodies.places.free_place(entry.place, other.entry_id))
     assert other.place != entry.place and node.put(other) == ()
     node.close()
     node.open()
-    found = node.bodies.find(entry.records[0].record_hash)
+    found = node.bodies.places.find(entry.records[0].record_hash)
     assert found is not None and found.entry_id == entry.entry_id
-    assert node.bodies.records_of(other.entry_id) == node.bodies.records_of(entry.entry_id)
-    node.bodies.erase([record.record_hash for record in entry.records])
+    assert node.bodies.places.records_of(other.entry_id) == node.bodies.places.records_of(entry.entry_id)
+    node.bodies.eraser.erase([record.record_hash for record in entry.records])
     assert {node.bodies.state(record.record_hash) for record in entry.records} == {"erased"}
-    assert node.bodies.records_under(entry.records[0].pseudonym_tag) == []
+    assert node.bodies.portfolios.records_under(entry.records[0].pseudonym_tag) == []
 
 
 def test_records_that_were_decrypted_ahead_are_never_out_of_date(node: NodeStores) -> None:
     first, second = node.entry(0, [pseudonym(1)] * 35), node.entry(1, [pseudonym(1)])
     node.put(first)
     tag, (erased, *kept) = first.records[0].pseudonym_tag, [body.record_hash for body in first.records]
-    steps = node.bodies.decrypt_ahead(tag)
+    steps = node.bodies.portfolios.decrypt_ahead(tag)
     for _ in first.records:
         next(steps)
     decrypted = finish(steps)
-    node.bodies.erase([erased])
+    node.bodies.eraser.erase([erased])
     node.put(second)
     assert node.listed(tag) == [*kept, second.records[0].record_hash]
-    assert node.bodies.records_under(tag)[0] is list(decrypted.values())[1], "not decrypted again"
-    record = node.bodies.records_under(tag)[0]
+    assert node.bodies.portfolios.records_under(tag)[0] is list(decrypted.values())[1], "not decrypted again"
+    record = node.bodies.portfolios.records_under(tag)[0]
     del decrypted, steps
-    assert node.bodies.records_under(tag)[0] is not record, "no clear text outlives its request"
+    assert node.bodies.portfolios.records_under(tag)[0] is not record, "no clear text outlives its request"
 
 
 def test_an_erasure_reads_no_whole_index(node: NodeStores) -> None:
@@ -329,7 +326,7 @@ def test_an_erasure_reads_no_whole_index(node: NodeStores) -> None:
     node.put(entry)
     statements = list[str]()
     node.database._connection.set_trace_callback(statements.append)
-    node.bodies.erase([entry.records[0].record_hash])
+    node.bodies.eraser.erase([entry.records[0].record_hash])
     about_pupils = [statement for statement in statements if "portfolio" in statement]
     plans = [row[-1] for sql in about_pupils for row in node.database.rows(f"EXPLAIN QUERY PLAN {sql}")]
     assert about_pupils and not [step for step in plans if step.startswith("SCAN portfolio")]
@@ -345,9 +342,9 @@ def test_a_process_that_was_overtaken_erases_what_its_successor_stored(
     successor.put(entry)
     (record,) = entry.records
     number = successor.database.rows("SELECT data_key FROM record")[-1][0]
-    node.bodies.erase([record.record_hash])
+    node.bodies.eraser.erase([record.record_hash])
     assert node.keys.key(number) is KeyAbsence.ERASED
-    assert node.bodies.records_under(record.pseudonym_tag) == []
+    assert node.bodies.portfolios.records_under(record.pseudonym_tag) == []
     successor.close()
 
 
@@ -365,9 +362,9 @@ def test_hashes_with_equal_beginnings_are_told_apart(node: NodeStores) -> None:
     assert node.bodies.get(first.record_hash) == body_of(first)
     assert node.bodies.get(second.record_hash) == body_of(second)
     assert node.bodies.state(b"same 8b!" + b"x" * 24) == "missing"
-    assert len(node.bodies.records_of(entry.entry_id)) == 2
-    assert len(node.bodies.records_of(twin.entry_id)) == 1
-    node.bodies.erase([first.record_hash])
+    assert len(node.bodies.places.records_of(entry.entry_id)) == 2
+    assert len(node.bodies.places.records_of(twin.entry_id)) == 1
+    node.bodies.eraser.erase([first.record_hash])
     assert node.bodies.get(second.record_hash) == body_of(second)
 
 
@@ -376,14 +373,16 @@ def test_scope_openings_and_seeds_are_not_readable(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1)])
     opening = codec.encode({"salt": b"s" * 16, "role": "teacher", "unit": SCHOOL, "kinds": [KIND]})
     node.put(replace(entry, records=(), scopes={b"c" * 32: opening, b"d" * 32: b"other"}))
-    assert node.bodies.scope(b"c" * 32) == opening and node.bodies.scope(b"d" * 32) == b"other"
-    assert node.bodies.scope(b"e" * 32) is None
-    assert node.bodies.padding_seed(b"?" * 32) is None
+    assert (
+        node.bodies.scopes.opening(b"c" * 32) == opening and node.bodies.scopes.opening(b"d" * 32) == b"other"
+    )
+    assert node.bodies.scopes.opening(b"e" * 32) is None
+    assert node.bodies.places.padding_seed(b"?" * 32) is None
     assert entry.padding_seed is not None
     assert opening not in node.raw() and entry.padding_seed not in node.raw()
     public = StoredEntry(entry_id=b"p" * 32, place=Place(1, 1))
     node.put(public)
-    assert node.bodies.padding_seed(public.entry_id) is None
+    assert node.bodies.places.padding_seed(public.entry_id) is None
 
 
 def test_nothing_of_a_record_is_readable_in_any_file(node: NodeStores) -> None:
@@ -446,7 +445,7 @@ def test_erased_bodies_are_in_no_byte_of_any_file(node: NodeStores) -> None:
     before = node.raw()
     assert all(node.sealed(record) in before for record in erased)
     for start in range(0, len(erased), 50):
-        node.bodies.erase([record.record_hash for record in erased[start : start + 50]])
+        node.bodies.eraser.erase([record.record_hash for record in erased[start : start + 50]])
     after = node.raw()
     assert not [trace for trace in traces if trace in after]
     assert not [tag for tag in tags if tag in after]
@@ -460,16 +459,16 @@ def test_an_erasure_keeps_what_the_neighbours_paths_need(node: NodeStores) -> No
     entry = node.entry(0, [pseudonym(1), pseudonym(2), pseudonym(3)])
     node.sequence(entry)
     gone, *others = entry.records
-    places = node.bodies.records_of(entry.entry_id)
-    node.bodies.erase([gone.record_hash])
-    assert node.bodies.records_of(entry.entry_id) == places
-    assert node.bodies.find(gone.record_hash) is not None
+    places = node.bodies.places.records_of(entry.entry_id)
+    node.bodies.eraser.erase([gone.record_hash])
+    assert node.bodies.places.records_of(entry.entry_id) == places
+    assert node.bodies.places.find(gone.record_hash) is not None
     assert node.listed(gone.pseudonym_tag) == []
-    assert node.bodies.held([(gone.pseudonym_tag, gone.identity_tag)]) == set()
+    assert node.bodies.portfolios.held([(gone.pseudonym_tag, gone.identity_tag)]) == set()
     assert [node.listed(record.pseudonym_tag) for record in others] == [
         [record.record_hash] for record in others
     ]
-    assert node.log.size(LOG) == 1 and node.bodies.padding_seed(entry.entry_id) == entry.padding_seed
+    assert node.log.size(LOG) == 1 and node.bodies.places.padding_seed(entry.entry_id) == entry.padding_seed
 
 
 @on_both
@@ -478,8 +477,8 @@ def test_an_erased_body_does_not_come_back_by_posting_again(node: NodeStores) ->
     entry, never = node.entry(0, [pseudonym(1), pseudonym(2)]), node.entry(1, [pseudonym(3)])
     node.put(entry)
     gone = entry.records[0]
-    node.bodies.erase([gone.record_hash, never.records[0].record_hash])
-    node.bodies.erase([gone.record_hash])
+    node.bodies.eraser.erase([gone.record_hash, never.records[0].record_hash])
+    node.bodies.eraser.erase([gone.record_hash])
     again = replace(entry, entry_id=b"n" * 32, place=Place(1, 5), records=[gone])
     for posted in (entry, again, never):
         assert node.put(posted) == ()
@@ -525,7 +524,7 @@ def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node:
     node.close()
     copies = {name: (node.folder / name).read_bytes() for name in ("log.db", "keys.db")}
     node.open()
-    node.bodies.erase([gone.record_hash])
+    node.bodies.eraser.erase([gone.record_hash])
     node.close()
     for name, data in copies.items():
         (node.folder / name).write_bytes(data)
@@ -547,14 +546,14 @@ def test_a_crash_after_the_keys_leaves_bodies_erased(
         raise StoreError("power cut")
 
     with monkeypatch.context() as patch:
-        patch.setattr(node.bodies, "_delete", fail)
+        patch.setattr(node.bodies.eraser, "_delete", fail)
         with pytest.raises(StoreError, match="power cut"):
-            node.bodies.erase([gone.record_hash])
+            node.bodies.eraser.erase([gone.record_hash])
     node.close()
     node.open()
     assert node.bodies.get(gone.record_hash) is None and node.bodies.state(gone.record_hash) == "erased"
     assert node.put(entry) == ()
-    node.bodies.erase([gone.record_hash])
+    node.bodies.eraser.erase([gone.record_hash])
     assert node.listed(gone.pseudonym_tag) == []
     assert node.bodies.get(kept.record_hash) == body_of(kept)
 
@@ -570,10 +569,10 @@ def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: NodeSto
     reader.execute("BEGIN")
     reader.execute("SELECT count(*) FROM sqlite_master").fetchall()
     with pytest.raises(StoreError, match=f"{name}: another program is reading the database"):
-        node.bodies.erase([gone.record_hash])
+        node.bodies.eraser.erase([gone.record_hash])
     assert node.bodies.state(gone.record_hash) == "erased"
     reader.close()
-    node.bodies.erase([gone.record_hash])
+    node.bodies.eraser.erase([gone.record_hash])
     assert not [trace for trace in (sealed[:24], key, row[:32]) if trace in node.raw()]
 
 
@@ -602,10 +601,10 @@ def test_a_full_disk_refuses_the_whole_entry(node: NodeStores, name: str) -> Non
     database.rows(f"PRAGMA max_page_count = {pages}")
     with pytest.raises(StoreError, match=f"{name}: .*full"):
         node.sequence(second)
-    assert node.log.size(LOG) == 1 and node.bodies.records_of(second.entry_id) == []
+    assert node.log.size(LOG) == 1 and node.bodies.places.records_of(second.entry_id) == []
     database.rows(f"PRAGMA max_page_count = {pages + 1000}")
     node.sequence(second)
-    assert node.log.size(LOG) == 2 and len(node.bodies.records_of(second.entry_id)) == 500
+    assert node.log.size(LOG) == 2 and len(node.bodies.places.records_of(second.entry_id)) == 500
     assert node.bodies.state(second.records[7].record_hash) == "held"
 
 
@@ -626,7 +625,8 @@ def test_only_the_listed_modules_delete_rows() -> None:
     }
     # old nonces, access records in the log, old cosignatures: none a body
     assert deleting == {
-        "node/records/store/records.py",
+        "node/records/store/eraser.py",
+        "node/records/store/records.py",  # a migration drops a table that is no longer used
         "node/records/store/datakeys.py",  # rows of a copy whose wrapping key was destroyed: unreadable
         "node/records/store/lost_keys.py",  # numbers of key rows on which nothing rests any more
         "node/records/store/access_log.py",
@@ -662,7 +662,7 @@ def test_an_erasure_on_postgresql_scans_no_table_of_records(
 
     for name in ("rows", "write"):
         monkeypatch.setattr(database, name, partial(explaining, getattr(database, name)))
-    node.bodies.erase([entry.records[0].record_hash])
+    node.bodies.eraser.erase([entry.records[0].record_hash])
     monkeypatch.undo()
     node.close()
     assert plans and not [line for line in plans if re.search(r"Seq Scan on (record|portfolio)\b", line)]

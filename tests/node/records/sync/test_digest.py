@@ -48,7 +48,7 @@ AT_SCHOOL: dict[str, Callable[[Region, Family], object]] = {
     "objection": lambda at, of: at.parent(of).ask("dispute", record=of.marks[0].hash, reason="wrong_fact"),
     "request to erase": lambda at, of: at.parent(of).ask("erase", **MARKS),
     "declining": lambda at, of: at.parent(of).ask("restrict", scope="recording"),
-    "erasure": lambda at, of: at.node.stores.bodies.erase([of.marks[1].hash]),
+    "erasure": lambda at, of: at.node.stores.bodies.eraser.erase([of.marks[1].hash]),
     "grant": lambda at, of: at.take(at.grants(of.school, [7])),
     "revocation": lambda at, of: at.take(at.agency.revoke(at.staff(of.school, 1).name)),
 }

@@ -67,7 +67,7 @@ def test_a_workspace_asks_only_about_new_and_changed_entries(school: School, is_
     listener, marks = three_marks(school)
     assert not listener.hear().destroyed and listener.asked == [set()]
     listener.sign(mark("anna", "history", number=5))
-    school.node.stores.bodies.erase([marks[1].hash], is_misfiled=is_misfiled)
+    school.node.stores.bodies.eraser.erase([marks[1].hash], is_misfiled=is_misfiled)
     school.restart()
     assert listener.hear().destroyed == {marks[1].hash}
     assert listener.asked == [{listener.entries[3]}, {listener.entries[1]}]
@@ -77,7 +77,7 @@ def test_an_entry_that_comes_later_brings_its_earlier_erasures(school: School) -
     """A colleague's file has an entry whose record was destroyed before the cursor."""
     listener, marks = three_marks(school)
     late = listener.entries.pop()
-    school.node.stores.bodies.erase([marks[2].hash])
+    school.node.stores.bodies.eraser.erase([marks[2].hash])
     assert not listener.hear().destroyed and not listener.hear().destroyed
     listener.entries.append(late)
     assert listener.hear().destroyed == {marks[2].hash}
@@ -87,12 +87,12 @@ def test_a_cursor_of_another_journal_holds_nothing_back(school: School) -> None:
     """The journal was lost. The new journal is longer than the cursor's place, and begins with the news."""
     listener, marks = three_marks(school)
     bodies = school.node.stores.bodies
-    bodies.erasure_journal.add((), range(20))  # data keys, which the node cannot list again after the loss
+    bodies.eraser.journal.add((), range(20))  # data keys, which the node cannot list again after the loss
     listener.hear()
     (school.agency.directory / "keys" / "erased.txt").unlink()
-    bodies.erase([marks[0].hash])
+    bodies.eraser.erase([marks[0].hash])
     Listener(school).hear()  # so the node indexes this erasure at an offset before the cursor
-    bodies.erase([seed(f"new {number}") for number in range(20)])
+    bodies.eraser.erase([seed(f"new {number}") for number in range(20)])
     assert listener.hear().destroyed == {marks[0].hash}
 
 
@@ -101,7 +101,7 @@ def test_a_cursor_that_does_not_hold_leads_to_a_question_about_all_entries(
     school: School, monkeypatch: pytest.MonkeyPatch, reason: str
 ) -> None:
     listener, marks = three_marks(school)
-    school.node.stores.bodies.erase([marks[0].hash])
+    school.node.stores.bodies.eraser.erase([marks[0].hash])
     if reason == "other rights":
         school.take(school.agency.grant("clerk", unit="school-2"))
     elif reason == "many erasures":
@@ -118,7 +118,7 @@ def test_a_cursor_names_no_entry_of_another_school(school: School, parent: Paren
     other = Listener(school, "elsewhere")
     other.entries = own.entries
     other.hear()
-    school.node.stores.bodies.erase([marks[0].hash])
+    school.node.stores.bodies.eraser.erase([marks[0].hash])
     assert isinstance(parent.ask("dispute", record=marks[1].hash, reason="wrong_fact"), dict)
     assert other.hear()[:2] == (set(), {}) and other.asked == [set()]
 

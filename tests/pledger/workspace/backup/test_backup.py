@@ -65,7 +65,7 @@ def erase_fives(clerk: Clerk, nodes: Nodes, days_ago: int = 0) -> None:
     fives = [record.hash for record in clerk.records() if record.fields.get("value") == "5"]
     today = int(time.time()) // 86_400
     with stopped_node(clerk.agency, nodes) as node:
-        node.stores.bodies.erase(fives)
+        node.stores.bodies.eraser.erase(fives)
         for day in range(today, today + days_ago + 1):
             finish(node.stores.data_keys.rotate_if_due(day, erased=1))
     nodes.serve(clerk.agency)

@@ -136,7 +136,7 @@ def test_what_the_node_has_destroyed_is_hidden_on_all_computers_and_leaves_the_f
     look(clerk)
     assert holds(folder, late, erased)
     with stopped_node(clerk.agency, nodes) as node:
-        node.stores.bodies.erase([erased])
+        node.stores.bodies.eraser.erase([erased])
     nodes.serve(clerk.agency)
     look(colleague)
     assert erased not in {record.hash for stored in everything_on(colleague) for record in stored.records}

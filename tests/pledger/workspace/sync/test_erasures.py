@@ -319,7 +319,7 @@ def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Cler
     gone = mark_of(clerk, "4")
     news(clerk)
     with stopped_node(clerk.agency, nodes) as node:
-        node.stores.bodies.erase([gone])
+        node.stores.bodies.eraser.erase([gone])
     nodes.serve(clerk.agency, is_vouched=True)
     with pytest.MonkeyPatch.context() as patch:
         for _ in range(3):

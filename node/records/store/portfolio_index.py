@@ -1,0 +1,204 @@
+"""Finds a pupil's stored records by blind tags, which are the only way from a child to a record.
+
+Tables, which `node.records.store.records` creates:
+- ``portfolio``: (pseudonym tag, identity tag, place), a single tree sorted by pseudonym. An index for each
+  tag would make imports five times as expensive, because every record would write two more random pages.
+  Erasure finds the rows by an index of the places, which only grows at its end.
+- ``used_key``: the tags of all keys that families ever had.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterable, Iterator, Sequence, Set
+from weakref import WeakValueDictionary
+
+from ledger.entry import RECORDS_MAX
+from ledger.records.record import Record, parse_record
+from node.records.store.body_encryption import Body, open_body, unlock_body
+from node.records.store.datakeys import TAG_BYTES, KeyAbsence, KeyStore
+from node.store.database import Database, batches
+
+PREFIX_BYTES = 4
+"""Length of the hash prefixes by which a summary names records. If another record's hash begins the same way,
+more is decrypted than necessary."""
+_PAIRS = (
+    "WITH RECURSIVE pair (at) AS "
+    f"(SELECT 1 WHERE length(?1) > 0 UNION ALL SELECT at + {2 * TAG_BYTES} FROM pair "
+    f"WHERE at + {2 * TAG_BYTES} < length(?1))"
+)
+"""All pairs are passed in a single parameter. A parameter or a statement for each pair takes several times as
+long."""
+_IS_PAIR = f"pseudonym = substr(?1, at, {TAG_BYTES}) AND identity = substr(?1, at + {TAG_BYTES}, {TAG_BYTES})"
+_HELD = f"{_PAIRS} SELECT identity FROM pair CROSS JOIN portfolio WHERE {_IS_PAIR}"
+_HELD_BODIES = (
+    f"{_PAIRS} SELECT identity, data_key, sealed FROM pair CROSS JOIN portfolio CROSS JOIN record "
+    f"WHERE {_IS_PAIR} AND record.place = portfolio.place"
+)
+
+
+class DecryptedRecords(dict[bytes, Record]):
+    """A pupil's records by their ciphertexts. Unlike a plain dictionary, it allows weak references."""
+
+    snapshot: tuple[tuple[int, int], Sequence[Record]] | None = None
+    """A value of `PortfolioIndex._writes`, and all the pupil's records at that time."""
+
+
+class Watch:
+    """Tells whether any record of a pupil was stored or erased since `PortfolioIndex.watch` was called."""
+
+    has_changed = False
+
+    def note_change(self) -> None:
+        self.has_changed = True
+
+
+class PortfolioIndex:
+    """Finds and decrypts the records under a tag, and tells when they have changed."""
+
+    def __init__(self, database: Database, key_store: KeyStore) -> None:
+        self._database = database
+        self._keys = key_store
+        self._decrypted = WeakValueDictionary[bytes, DecryptedRecords]()
+        """The records that running requests hold (`decrypt_ahead`), by the pupil's tag."""
+        self._watches = WeakValueDictionary[bytes, Watch]()
+
+    def put(self, rows: Iterable[tuple[bytes, bytes, int]]) -> None:
+        """Index records, given as pseudonym tag, identity tag and place. Call this inside a transaction."""
+        self._database.write_many(
+            "INSERT INTO portfolio (pseudonym, identity, place) VALUES (?, ?, ?) "
+            "ON CONFLICT (pseudonym, identity, place) DO NOTHING",
+            sorted(rows),
+        )
+
+    def note_keys_used(self, tags: Iterable[bytes]) -> None:
+        """Remember the keyed hashes of families' keys for ever. Call this inside a transaction."""
+        self._database.write_many(
+            "INSERT INTO used_key (tag) VALUES (?) ON CONFLICT (tag) DO NOTHING",
+            sorted((tag,) for tag in tags),
+        )
+
+    def is_key_used(self, tag: bytes) -> bool:
+        """Return whether a record, stored or erased, has registered the family's key with this keyed hash."""
+        return self._database.row("SELECT 1 FROM used_key WHERE tag = ?", (tag,)) is not None
+
+    def watch(self, pseudonym_tag: bytes) -> Watch:
+        """Watch a pupil's records for as long as the caller holds the result."""
+        return self._watches.setdefault(pseudonym_tag, Watch())
+
+    def note_changed(self, pseudonym_tags: Iterable[bytes]) -> None:
+        """Tell those who watch these pupils that a record was stored or erased."""
+        for tag in set(self._watches).intersection(pseudonym_tags):
+            self._watches.pop(tag, Watch()).note_change()
+
+    def entries_under(self, tag: bytes, record_hashes: Set[bytes]) -> dict[bytes, bytes]:
+        """Map these records of a pupil to their entries.
+
+        `RecordPlaces.entries_of` would read a random page for each record.
+        """
+        rows = self._database.rows(
+            "SELECT record_hash, (SELECT entry_id FROM body_entry "
+            f"WHERE body_entry.place = record.place - record.place % {RECORDS_MAX}) "
+            "FROM portfolio JOIN record USING (place) WHERE pseudonym = ?",
+            (tag,),
+        )
+        return {name: entry_id for name, entry_id in rows if name in record_hashes}
+
+    def records_under(self, tag: bytes) -> list[Record]:
+        """Return the stored records of a pupil or an alias in order; skip records whose keys are gone."""
+        decrypted = self._decrypted.get(tag, DecryptedRecords())
+        if decrypted.snapshot is not None and decrypted.snapshot[0] == self._writes:
+            return list(decrypted.snapshot[1])
+        return list(self._decrypt_each(tag, decrypted))
+
+    def records_among(self, tag: bytes, prefixes: Set[bytes]) -> list[Record]:
+        """Return the records of a pupil or lookup name whose hashes begin with any of ``prefixes``."""
+        return list(self._decrypt_each(tag, {}, sorted(prefixes))) if prefixes else []
+
+    @property
+    def _writes(self) -> tuple[int, int]:
+        """A value that changes with each write to either database."""
+        return self._database.changes, self._keys.database.changes
+
+    def decrypt_ahead(self, tag: bytes) -> Generator[None, None, DecryptedRecords]:
+        """Decrypt a pupil's records, and yield after each, so that other work may use the databases.
+
+        While the caller holds the result, `records_under` decrypts none of the records again. After any write
+        that method asks the databases which records exist, so new records are included and erased ones are
+        not.
+        """
+        decrypted = self._decrypted.setdefault(tag, DecryptedRecords())
+        writes = self._writes
+        records = list[Record]()
+        for record in self._decrypt_each(tag, decrypted):
+            records.append(record)
+            yield
+        decrypted.snapshot = writes, records
+        return decrypted
+
+    def _decrypt_each(
+        self, tag: bytes, decrypted: dict[bytes, Record], prefixes: Sequence[bytes] = ()
+    ) -> Iterator[Record]:
+        """Yield the records whose keys exist; cache newly decrypted records in ``decrypted``."""
+        marks = ",".join("?" * len(prefixes))
+        only = f"AND substr(record_hash, 1, {PREFIX_BYTES}) IN ({marks}) " if prefixes else ""
+        rows = self._database.rows(
+            "SELECT data_key, sealed FROM portfolio JOIN record USING (place) WHERE pseudonym = ? "
+            f"AND data_key IS NOT NULL {only}ORDER BY place",
+            (tag, *prefixes),
+        )
+        self._keys.open_ahead(number for number, _ in rows)
+        for number, sealed in rows:
+            key = self._keys.key(number)
+            if isinstance(key, KeyAbsence):
+                continue
+            if sealed not in decrypted:
+                body = unlock_body(self._database, key, sealed)
+                decrypted[sealed] = parse_record(body.owner, body.shown)
+            yield decrypted[sealed]
+
+    def version_of(self, pseudonym_tag: bytes) -> tuple[int, int]:
+        """Return the number of a pupil's stored records and the last place. They change with the records."""
+        [(count, last)] = self._database.rows(
+            "SELECT count(*), max(place) FROM portfolio WHERE pseudonym = ?", (pseudonym_tag,)
+        )
+        return count, last or 0
+
+    def pseudonyms_among(self, pseudonym_tags: Iterable[bytes]) -> list[bytes]:
+        """Return the subset of ``pseudonym_tags`` (keyed hashes of pupils) with any stored record."""
+        return [
+            row[0]
+            for marks, tags in batches(sorted(pseudonym_tags))
+            for row in self._database.rows(
+                "SELECT DISTINCT pseudonym FROM portfolio JOIN record USING (place) "
+                f"WHERE pseudonym IN ({marks}) AND data_key IS NOT NULL",
+                tags,
+            )
+        ]
+
+    def can_decrypt_all(self, pseudonym_tag: bytes) -> bool:
+        """Return whether all of a pupil's records that were not erased can be decrypted.
+
+        Some cannot be decrypted if an older copy of the key database was restored.
+        """
+        rows = self._database.rows(
+            "SELECT data_key FROM portfolio JOIN record USING (place) WHERE pseudonym = ? "
+            "AND data_key IS NOT NULL",
+            (pseudonym_tag,),
+        )
+        return all(self._keys.key(row[0]) is not KeyAbsence.MISSING for row in rows)
+
+    def held(self, tags: Iterable[tuple[bytes, bytes]]) -> set[bytes]:
+        """Return the facts that have a stored record, given pairs of keyed hashes of (pupil, fact)."""
+        pairs = b"".join(pseudonym + identity for pseudonym, identity in sorted(tags))
+        return {row[0] for row in self._database.rows(_HELD, (pairs,))}
+
+    def bodies_with(self, tags: Iterable[tuple[bytes, bytes]]) -> dict[bytes, list[Body]]:
+        """Decrypt the records with these keyed hashes of (pupil, fact); return them by the fact's hash."""
+        pairs = b"".join(pseudonym + identity for pseudonym, identity in sorted(tags))
+        found = dict[bytes, list[Body]]()
+        for identity, number, sealed in self._database.rows(_HELD_BODIES, (pairs,)):
+            if number is not None and isinstance(
+                body := open_body(self._database, self._keys, number, sealed), Body
+            ):
+                found.setdefault(identity, []).append(body)
+        return found
