@@ -286,7 +286,7 @@ class Gossip:
             self._env.random.shuffle(names)
             for name in names:
                 await asyncio.sleep(jitter(self._env.random, OWNERS_ROUND_S / len(names)))
-                if (replica := self._replicas.newest_replica(name)) and self._peers.addresses(name):
+                if (replica := self._replicas.newest.get(name)) and self._peers.addresses(name):
                     self._pulls.schedule.send(name, replica.origin)
             if not names:
                 await asyncio.sleep(OWNERS_ROUND_S)

@@ -122,7 +122,7 @@ class Peers:
 
     def _cards(self, agency: str) -> list[Card]:
         """Return the card that an agency has offered, while that is newer, then the card in its log."""
-        replica = self._replicas.newest_replica(agency)
+        replica = self._replicas.newest.get(agency)
         signed = self._offered.get(agency)
         offered = signed.card if signed and signed.author == self._rosters[-1].agencies.get(agency) else None
         placed = replica.state.authority.card if replica else None
@@ -136,6 +136,6 @@ class Peers:
 
         Return None if the agency's card is not known, or if the newest roster does not name the agency.
         """
-        replica = self._replicas.newest_replica(agency)
+        replica = self._replicas.newest.get(agency)
         card = replica.state.authority.card if replica else None
         return card.card.node_key if card and agency in self._rosters[-1].agencies else None

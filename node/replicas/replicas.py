@@ -44,7 +44,9 @@ class Replicas:
         self.later_format: frozenset[str] = frozenset()
         """The agencies whose logs go on in a format that this version cannot read."""
         self._own_replica: Replica | None = None
-        """Copy of the own log, fetched back from the others after the own log has stopped."""
+        """Copy of the own log, fetched back from the others after the own log has stopped. The event loop
+        reads it too, so only the database's thread sets it."""
+        own.gate.watch_stop(self._open_own_replica)
 
         self.index = ReplicaIndex(database, store, stored, self._config.ledger)
         self.forks = Forks(database, store, stored, self.index, self._stop_if_forked)
@@ -75,6 +77,12 @@ class Replicas:
         self.published.publish(before)
         self.publish()
 
+    def _open_own_replica(self) -> None:
+        sequencer = self._own.sequencer
+        self._own_replica = Replica(
+            self._stores.database, self._stores.leaves, sequencer.state, before=sequencer.is_in_earlier_era
+        )
+
     def _open_replicas(self) -> None:
         """Open a copy of the log of each agency that any roster version names, except this agency.
 
@@ -88,15 +96,11 @@ class Replicas:
         """The copy of the newest era of each agency except this agency. The event loop reads it too, so an
         agency appears here only once its copy is ready, which is a moment after the roster names it."""
 
-    def newest_replica(self, agency: str) -> Replica | None:
-        """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
-        return self.newest.get(agency)
-
     def state_of(self, agency: str) -> ChainState | None:
         """Return the state of an agency's log; None if the newest roster does not name the agency."""
         if agency == self._config.agency:
             return self._own.sequencer.state
-        replica = self.newest_replica(agency) if agency in self._rosters.others else None
+        replica = self.newest.get(agency) if agency in self._rosters.others else None
         return replica.state if replica else None
 
     def logs(self) -> list[Origin]:
@@ -123,14 +127,6 @@ class Replicas:
         """
         if origin != self._own.origin:
             return self.index.of(origin)
-        if self._own_replica is None and self._own.gate.stopped is not None:
-            self._own_replica = Replica(
-                self._stores.database,
-                self._stores.leaves,
-                self._own.sequencer.state,
-                before=self._own.sequencer.is_in_earlier_era,
-            )
-            self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
 
     def is_missing(self, origin: Origin) -> bool:

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from ledger.origin import Origin
+from node.own_log.gate import Cause
+from node.replicas.replica import Replica
 from node.service.node import Node
 from tests.support.forking_nodes import OWNER, SECOND, fork_by_restoring, mend
 from tests.support.virtual_network import Net
@@ -46,7 +48,7 @@ def read_as_the_loop_does(node: Node) -> None:
     for agency in node.rosters[-1].agencies:
         node.peers.addresses(agency)
         node.peers.node_key(agency)
-        node.replicas.newest_replica(agency)
+        node.replicas.newest.get(agency)
         node.replicas.index.of_agency(agency)
         node.replicas.index.is_gone(agency)
         node.replicas.is_missing(Origin("test", agency, 2))
@@ -58,7 +60,7 @@ def test_gossip_goes_on_while_an_agency_is_admitted(net: Net) -> None:
     roster = world.next_roster({**world.root_names, "youth": "youth root"})
     with before_each_line(lambda: read_as_the_loop_does(owner.node)):
         owner.node.replicas.add_roster((roster.raw, world.versions[-1][1]))
-    assert owner.node.replicas.newest_replica("youth")
+    assert owner.node.replicas.newest.get("youth")
 
 
 def test_gossip_goes_on_while_a_new_era_arrives(net: Net) -> None:
@@ -67,3 +69,19 @@ def test_gossip_goes_on_while_a_new_era_arrives(net: Net) -> None:
     with before_each_line(lambda: read_as_the_loop_does(witness)):
         mend(net)
         net.wait_for(lambda: witness.replicas.index.of(SECOND), 120)
+
+
+def test_both_threads_get_the_same_copy_of_a_stopped_own_log(net: Net) -> None:
+    """A second copy could replace the first, and would not know the leaves that were fetched meanwhile."""
+    node = net.start(OWNER).node
+    origin = node.own.origin
+    node.own.stop(Cause.RESTORED, "a peer has more entries")
+    copies = set()
+
+    def ask_while_a_copy_is_made() -> None:
+        if sys._getframe(2).f_code is Replica.__init__.__code__:
+            copies.add(node.replicas.replica_of(origin))
+
+    with before_each_line(ask_while_a_copy_is_made):
+        copies.add(node.replicas.replica_of(origin))
+    assert len(copies) == 1 and None not in copies
