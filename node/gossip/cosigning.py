@@ -48,8 +48,10 @@ PENDING_MAX_S = 30.0
 """Longest time in seconds for which witnesses are asked to cosign the same checkpoint when a newer one
 exists. It is longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt.
 """
-RETRY_MIN_S, RETRY_MAX_S = 0.4, 40.0
-"""First and longest pause before a failed witness is asked again. With jitter that is at most a minute."""
+RETRY_MIN_S = 0.4
+"""First pause before a failed witness is asked again."""
+RETRY_MAX_S = 40.0
+"""Longest pause before a failed witness is asked again. With jitter that is at most a minute."""
 LOOK_S = 1.0
 """Seconds between two checks while this node may not gather cosignatures. That can change at any moment, when
 another node answers or the clock is corrected."""
@@ -122,8 +124,10 @@ def format_add_checkpoint(old: int, proof: Sequence[bytes], note: bytes) -> byte
 
 
 def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | RetryAnswer:
-    """Parse a witness's HTTP response into its cosignature lines, the different log size that the witness
-    cosigned last, or a reason to ask again later.
+    """Parse a witness's HTTP response.
+
+    The result is its cosignature lines, the different log size that it cosigned last, or a reason to ask
+    again later.
     """
     if response.status == 200:
         return _signature_lines(response.body)
@@ -386,8 +390,9 @@ class Cosigning:
     async def _ask_once(
         self, agency: str, peer: _WitnessState, pending: PendingCheckpoint
     ) -> RetryAnswer | None:
-        """Ask a witness to cosign ``pending`` and store the cosignature, retrying if the witness names
-        another old size; return why to ask again later, or None when done.
+        """Ask a witness to cosign ``pending``, and store the cosignature.
+
+        Retry if the witness names another old size. Return why to ask again later, or None when done.
         """
         size = pending.checkpoint.size
         if peer.old is None:

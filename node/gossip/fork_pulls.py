@@ -119,8 +119,9 @@ class ForkPulls:
         return bool(is_new)
 
     async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
-        """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
-        ``origin``; return whether anything was new.
+        """Fetch and store what another node knows of a log's forks; return whether anything was new.
+
+        That is the evidence, the unexplained checkpoints and the branches.
 
         Without ``names``, ask the node for the branch names, and also store the cosignatures of the
         checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
@@ -247,7 +248,9 @@ class ForkPulls:
         def copy_with_room() -> Replica | None:
             return replica if self._replicas.forks.has_room(replica.origin, replica.branch, claims) else None
 
-        new = await pull_to_end(ask, self._run_in_db_thread, copy_with_room, append_leaves, branch, PARTS_MAX)
+        new = await pull_to_end(
+            ask, self._run_in_db_thread, copy_with_room, append_leaves, branch=branch, parts_max=PARTS_MAX
+        )
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
@@ -285,6 +288,7 @@ async def pull_to_end(
     run_in_db_thread: RunInDbThread,
     copy: Callable[[], Replica | None],
     append_leaves: Callable[[PulledLeaves, VerifyMany], int],
+    *,
     branch: str = MAIN,
     parts_max: int = sys.maxsize,
 ) -> int:

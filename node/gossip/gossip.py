@@ -80,9 +80,9 @@ class Gossip:
         rosters: Rosters,
         own: OwnLog,
         replicas: Replicas,
+        *,
         heads: Heads,
         peers: Peers,
-        *,
         client: PeerClient,
         pulls: LogPulls,
         shown: PeerHeads,
@@ -101,6 +101,7 @@ class Gossip:
         self._shown = shown
         self._clock = clock
         self._env = env
+
         self._interval_s = config.pull_interval_s
         self._polls = TokenBuckets(Rate(per_second=POLLS.per_second / self._interval_s, burst=POLLS.burst))
 
@@ -285,7 +286,7 @@ class Gossip:
             self._env.random.shuffle(names)
             for name in names:
                 await asyncio.sleep(jitter(self._env.random, OWNERS_ROUND_S / len(names)))
-                if (replica := self._replicas.newest_replica(name)) and self._peers.addresses(name):
+                if (replica := self._replicas.newest.get(name)) and self._peers.addresses(name):
                     self._pulls.schedule.send(name, replica.origin)
             if not names:
                 await asyncio.sleep(OWNERS_ROUND_S)

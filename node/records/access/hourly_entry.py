@@ -32,7 +32,7 @@ from node.own_log.keyring import Keyring
 from node.records.access.read import ACCESS, RecordAccess
 from node.records.intake.admission import JudgedSubmission
 from node.records.store.access_log import JournalRow
-from node.records.store.records import Watch
+from node.records.store.portfolio_index import Watch
 from node.turns import Steps, listed
 from pledger.protocol.environment import HOUR_MS
 
@@ -175,13 +175,12 @@ class HourlyEntries:
         return _Verdict(
             rows=[(number, record) for number, record in rows if record.hash in accepted],
             summaries=summaries,
-            portfolio=access.bodies.watch(access.data_keys.pseudonym_tag(pupil)),
+            portfolio=access.bodies.portfolios.watch(access.data_keys.pseudonym_tag(pupil)),
             basis=self._basis(now_ms),
         )
 
     def _basis(self, now_ms: int) -> object:
-        """Return a value that changes whenever anything that validation depends on changes, apart from the
-        pupil's records.
+        """Return a value that changes with all that validation depends on, except the pupil's records.
 
         The summaries are invalidated by a new record schema, a stolen key, or an entry from another branch.
         """

@@ -87,7 +87,7 @@ class Recovery:
         if records:
             reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))
             noted = access.access_record(
-                asked, pseudonym, records, reader, hour, "shown", basis_ref=SCHOOL_COPY
+                asked, pseudonym, records, reader, hour=hour, outcome="shown", basis_ref=SCHOOL_COPY
             )
             if noted is None or not access.write_access(asked, portfolio, noted, hour, is_counted=True):
                 return None
@@ -115,8 +115,8 @@ class Recovery:
             for key in registrars.intersection(placed.card.registrar_keys)
         }
         return {
-            "padding_seed": access.bodies.padding_seed(entry_id),
-            "hashes": [name for _, name in access.bodies.records_of(entry_id)],
+            "padding_seed": access.bodies.places.padding_seed(entry_id),
+            "hashes": [name for _, name in access.bodies.places.records_of(entry_id)],
             "grants": [[sequencer.leaf_at(placed.place).raw, opening] for placed, opening in grants],
             "cards": [sequencer.leaf_at(place).raw for place in sorted(set(cards.values()))],
         }

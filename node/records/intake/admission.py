@@ -54,14 +54,16 @@ from node.records.store.access_log import PendingUnder
 from node.records.store.datakeys import KeyStore
 from node.records.store.moved_records import MovedRecords
 from node.records.store.records import BodyStore, StoredBody, StoredEntry
+from node.records.store.scopes import Scopes
 from pledger.protocol.submission import Submission
 
 _FORM = "form "
 MISFILED_ALIAS = "misfiled "
 """Begins the alias of a misfiled record's withdrawal. The first digits of the withdrawal's hash follow. With
 these digits a colleague finds a withdrawal that needs a second signature."""
-KEY_ALIAS, SHARE_ALIAS = "key ", "share "
+KEY_ALIAS = "key "
 """Each alias begins with its sort. So nobody can register the hash of a record as the key of a slip."""
+SHARE_ALIAS = "share "
 DECLINED_ALIAS = "declined "
 """Begins the alias of a portfolio whose family wants nothing recorded. The name of the portfolio follows."""
 DECLINING_ALIAS = "declining "
@@ -99,6 +101,7 @@ class Admission:
         bodies: BodyStore,
         keys: KeyStore,
         moved: MovedRecords | None = None,
+        *,
         waiting: PendingUnder = lambda *_: (),
         stolen_among: Callable[[Sequence[Record]], frozenset[bytes]] = lambda _: frozenset(),
         leaf_of: Callable[[bytes], Leaf | None] = lambda _: None,
@@ -135,7 +138,7 @@ class Admission:
         Nothing is read about portfolios in which the author must not write.
         """
         entry_ids = {submission.entry.header.entry_id for submission in submissions}
-        self._held = self._bodies.held_entries(entry_ids)
+        self._held = self._bodies.places.held_entries(entry_ids)
         if self._moved is not None:
             self._held |= self._moved.in_earlier_eras(entry_ids)
         records = list[Record]()
@@ -179,7 +182,7 @@ class Admission:
         if isinstance(submission, JudgedSubmission):
             stored = self._stored(private, entry_id, record_schema, place)
             return replace(stored, summaries=submission.summaries)
-        if violations := lost_rights(self._bodies, author):
+        if violations := lost_rights(self._bodies.scopes, author):
             return violations
         records, changed = self._judge_each(private.records, author, record_schema, judged.leaf.day)
         if violations := [breach for _, breaches in records for breach in breaches]:
@@ -203,7 +206,7 @@ class Admission:
         entry_id = leaf.header.entry_id
         if submission.private is None:
             return self._scopes_again(submission, leaf, place)
-        if self._bodies.held_entries([entry_id]) and not self._bodies.find(
+        if self._bodies.places.held_entries([entry_id]) and not self._bodies.places.find(
             submission.private.records[0].hash
         ):
             return None  # anybody can add a record to a public header, and the root costs 4,096 hashes
@@ -218,13 +221,16 @@ class Admission:
         The author sends no content of records that were erased here.
         """
         sent = {record.hash for record in private.records}
-        absent = [name for _, name in self._bodies.records_of(entry_id) if name not in sent]
+        absent = [name for _, name in self._bodies.places.records_of(entry_id) if name not in sent]
         return replace(private, gone=absent)
 
     def _scopes_again(self, submission: Submission, leaf: Leaf, place: Place) -> StoredEntry | None:
         """Return the clear text of granted rights that this node lost and the author has resent, or None."""
         sent = {scope_commitment(opening): opening for opening in submission.scopes}
-        lost = {commitment: sent[commitment] for commitment in lost_scopes(leaf, self._bodies) & sent.keys()}
+        lost = {
+            commitment: sent[commitment]
+            for commitment in lost_scopes(leaf, self._bodies.scopes) & sent.keys()
+        }
         return StoredEntry(entry_id=leaf.header.entry_id, place=place, scopes=lost) if lost else None
 
     def judge_each(
@@ -251,7 +257,7 @@ class Admission:
         left.
         """
         pupils = self._pupils_under(record_schema)
-        misfiled = self._bodies.misfiled(map(pupils.tag, records))
+        misfiled = self._bodies.eraser.misfiled(map(pupils.tag, records))
         endings: dict[bytes, Record | None] = {}
         ended_of: dict[bytes, dict[bytes | None, Record]] = {}
         for record in records:
@@ -321,7 +327,7 @@ class Admission:
         if not is_feed(scopes):
             return RecordAuthor(key_role=author.key_role, scopes=scopes)
         replaced = {record.supersedes for record in records if record.supersedes}
-        entries = self._bodies.entries_of(replaced)
+        entries = self._bodies.places.entries_of(replaced)
         leaves = {entry_id: self._leaf_of(entry_id) for entry_id in set(entries.values())}
         own_entries = {name for name, leaf in leaves.items() if leaf and leaf.header.author == author.key}
         own = {name for name, entry_id in entries.items() if entry_id in own_entries}
@@ -352,8 +358,10 @@ class Admission:
         return self._reuse_violations(record, {})
 
     def _reuse_violations(self, record: Record, owners: Mapping[str, Record]) -> Sequence[Violation]:
-        """Return a violation if the log or ``owners`` has a record's family key in another record, or its
-        form or share for another pupil.
+        """Return a violation if a record reuses a family key, a form or a share.
+
+        A family key must be in no other record of the log or of ``owners``. A form or share must not be there
+        for another pupil.
         """
         for alias in aliases_of(record):
             if alias.startswith(KEY_ALIAS) and self._is_key_taken(alias, record, owners):
@@ -373,7 +381,7 @@ class Admission:
         """Return whether another record has the key of ``record``: waiting, on any branch, or erased."""
         if (self._owner_of(alias, owners) or record).hash != record.hash:
             return True
-        if not self._bodies.is_key_used(self._alias_tag(alias)):
+        if not self._bodies.portfolios.is_key_used(self._alias_tag(alias)):
             return False
         return {stored.hash for stored in self.all_found_by(alias)} != {record.hash}
 
@@ -387,7 +395,7 @@ class Admission:
 
     def scopes_of(self, author: Author) -> tuple[Scope, ...]:
         """Return the author's valid rights (role, school, kinds), as far as their clear text is stored."""
-        return opened_scopes(self._bodies, author)
+        return opened_scopes(self._bodies.scopes, author)
 
     def found_by(self, alias: str) -> Record | None:
         """Find the first logged record with a lookup name, such as a family's key (`aliases_of`), or None."""
@@ -395,13 +403,13 @@ class Admission:
 
     def all_found_by(self, alias: str) -> list[Record]:
         """Return all logged records with a lookup name, in the order of the log."""
-        records = self._bodies.records_under(self._alias_tag(alias))
+        records = self._bodies.portfolios.records_under(self._alias_tag(alias))
         return [record for record in records if alias in aliases_of(record)]
 
     def known_among(self, aliases: Sequence[str]) -> list[str]:
         """Return those lookup names (`aliases_of`) under which a stored record may be found."""
         tags = {self._alias_tag(alias): alias for alias in aliases}
-        return [tags[tag] for tag in self._bodies.pseudonyms_among(tags)]
+        return [tags[tag] for tag in self._bodies.portfolios.pseudonyms_among(tags)]
 
     def portfolio(self, pseudonym: bytes, record_schema: RecordSchema) -> Portfolio:
         """Decrypt a pupil's stored records, and build the pupil's portfolio from them."""
@@ -437,8 +445,9 @@ class Admission:
         place: Place,
         judged: Mapping[bytes, StoredPupil] | None = None,
     ) -> StoredEntry:
-        """Convert an entry's private records into a `StoredEntry`, with keyed hashes for lookups and the
-        pupils' changed summaries.
+        """Convert an entry's private records into a `StoredEntry`.
+
+        The result includes the keyed hashes for lookups, and the pupils' changed summaries.
 
         If the records were judged, ``judged`` has the pupils with these records.
         """
@@ -554,19 +563,19 @@ def _split_by_right(writer: RecordAuthor, records: Iterable[Record]) -> tuple[li
 _NONE: Sequence[Violation] = ()
 
 
-def lost_scopes(leaf: Leaf, bodies: BodyStore) -> set[bytes]:
+def lost_scopes(leaf: Leaf, scopes: Scopes) -> set[bytes]:
     """Return the hashes of the rights that an entry grants and whose clear text this node lacks.
 
     Without the clear text, nobody can write with the grant.
     """
     records = map(parse_governance, leaf.entry.bodies)
     granted = {record.scope for record in records if isinstance(record, Grant)}
-    return {scope for scope in granted if bodies.scope(scope) is None}
+    return {scope for scope in granted if scopes.opening(scope) is None}
 
 
-def lost_rights(bodies: BodyStore, author: Author) -> list[Violation]:
+def lost_rights(scopes: Scopes, author: Author) -> list[Violation]:
     """Return a violation if this node has lost the clear text of all the grants of a member of staff."""
-    if not author.grants or any(bodies.scope(grant.scope) for grant in author.grants):
+    if not author.grants or any(scopes.opening(grant.scope) for grant in author.grants):
         return []
     text = Sentence(
         "the node has lost your rights. Tell the registrar your school and role, and ask to have key {key} "
@@ -576,15 +585,16 @@ def lost_rights(bodies: BodyStore, author: Author) -> list[Violation]:
     return [violation("scope.opening", text)]
 
 
-def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:
+def opened_scopes(scopes: Scopes, author: Author) -> tuple[Scope, ...]:
     """Return an author's rights (role, school, kinds), as far as their clear text is stored."""
-    openings = (bodies.scope(grant.scope) for grant in author.grants)
+    openings = (scopes.opening(grant.scope) for grant in author.grants)
     return usable_scopes(tuple(parse_scope(opening) for opening in openings if opening is not None))
 
 
 def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
-    """Return the hashes of the record that ``withdrawal`` takes back as being about the wrong pupil, and of
-    its earlier versions. The caller destroys these records.
+    """Return the hashes of a misfiled record and its earlier versions, for the caller to destroy.
+
+    ``withdrawal`` takes the record back as being about the wrong pupil.
 
     If the withdrawn record was a correction, the corrected records are destroyed too. They state the same
     fact about the same wrong child, and would count as live again without the body of the correction.

@@ -86,8 +86,9 @@ class CatchingUp:
         return _value_of(self._take(resend, asked, author, loss, hour))
 
     def note_all_resent(self, loss_id: bytes, author: Author, hour: int) -> dict[str, Any]:
-        """Record that a member of staff has finished resending; raise `Refused` unless ``loss_id`` is the
-        latest data loss.
+        """Record that a member of staff has finished resending.
+
+        Raise `Refused` unless ``loss_id`` is the latest data loss.
         """
         loss = self.access.losses.newest
         if loss is None or loss.id != loss_id:
@@ -261,7 +262,7 @@ class CatchingUp:
         sequencer = self.access.sequencer
         grants = sequencer.state.authority.grants.get(key, ())
         revoked = sequencer.state.authority.revoked.get(key)
-        openings = [self.access.bodies.scope(placed.grant.scope) for placed in grants]
+        openings = [self.access.bodies.scopes.opening(placed.grant.scope) for placed in grants]
         is_gone = revoked is not None and sequencer.leaf_at(revoked).day < loss.since
         earlier = (placed.grant for placed in grants if placed.place < loss.place)
         return _StaffMember(
