@@ -7,8 +7,8 @@ import re
 from tests.support.source_texts import ROOT
 
 GUIDES = ("STAFF", "FAMILY", "LOST", "FEED", "OPERATOR", "ERAS", "POSTGRESQL")
-WALK = re.compile("<!-- the walk begins.*<!-- the walk ends -->", re.DOTALL)
-"""The part of the guide for staff that a test follows step by step."""
+WALK = re.compile("<!-- the walk begins.*?<!-- the walk ends -->", re.DOTALL)
+"""A part of the guide for staff that a test follows step by step."""
 
 
 def file_name(guide: str, language: str) -> str:
