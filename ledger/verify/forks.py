@@ -16,8 +16,6 @@ from ledger.forks import repair
 from ledger.forks.branches import Branches
 from ledger.forks.evidence import check_evidence, false_witnesses
 from ledger.forks.standing import Standing
-from ledger.log.leaf import parse_leaf
-from ledger.log.state import reconcile_of
 from ledger.origin import Head, Origin
 from ledger.rules import violation
 from ledger.sentence import Sentence, joined
@@ -88,8 +86,8 @@ class ForkJudge:
     def _judge_lists(self, log: LogVerifier) -> None:
         """Report a problem unless a fork's repair moved and rejected exactly the right entries."""
         opened = log.opened
-        reconcile = reconcile_of(parse_leaf(log.first_raw).entry)
-        if opened is None or opened.moving is None or reconcile is None:
+        reconcile = log.reconcile
+        if opened is None or reconcile is None:  # the invalid opening is reported already
             return
         if log.origin.era <= self._standing.settled_era:
             self._closes += reconcile.closes
