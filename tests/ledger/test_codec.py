@@ -257,3 +257,9 @@ def test_a_text_that_is_not_unicode_is_not_dumped() -> None:
     """The name of a file can have such bytes."""
     with pytest.raises(Malformed):
         codec.dump(["\udcff.csv"])
+
+
+@pytest.mark.parametrize("data", [b'["a"', b"[1]", b'["\xff"]'])
+def test_a_damaged_json_file_is_refused_by_its_name(data: bytes) -> None:
+    with pytest.raises(Malformed, match="the list of names"):
+        codec.load_json(list[str], data, "the list of names")

@@ -90,3 +90,11 @@ def test_lists_share_their_common_beginning() -> None:
         return [grown.with_item(number) for number in range(count)]
 
     assert peak_of(lambda: eras(4000)) < 2.6 * peak_of(lambda: eras(2000))
+
+
+def test_a_deleted_key_is_not_found_in_an_older_layer() -> None:
+    before = LayeredMap(dict.fromkeys(range(100), "granted"))
+    after = before.without(7)
+    with pytest.raises(KeyError):
+        after[7]
+    assert before[7] == after[8] == "granted"

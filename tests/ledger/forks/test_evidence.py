@@ -14,16 +14,19 @@ from ledger import codec
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.forks import evidence
 from ledger.forks.evidence import SuspectKeys, check_evidence, kept_evidence, parse_evidence
-from ledger.governance.events import KEYS_MAX, URLS_MAX
+from ledger.governance.events import KEYS_MAX, URLS_MAX, format_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import parse_leaf
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import HashReader, node_hash, root_at, root_of
+from ledger.verify.agency import witnesses_of
+from ledger.verify.ledger import audit, cards_of
 from tests.simulator.remembered import worked_out_once
 from tests.support.damaged_bytes import accepted, flipped
 from tests.support.forked_logs import MemoryBranch, cut, forked, work
-from tests.support.memory_ledger import World, key
+from tests.support.ledger_files import certified, tree
+from tests.support.memory_ledger import MemorySource, World, key, seed
 from tests.support.merkle_trees import MemoryTree, leaf_hashes
 
 LOG_KEY = key("log")
@@ -355,3 +358,68 @@ def test_a_piece_of_two_openings_with_one_log_key_is_refused() -> None:
     sides = sorted(evidence._opening_side(parse_leaf(raw)) for raw in raws)
     with pytest.raises(VerificationError, match="the same log key"):
         check_evidence(codec.encode([1, "opening", *sides]), suspects(ledger_id=world.ledger_id))
+
+
+@pytest.mark.parametrize(("size", "origin"), [(5, ORIGIN), (4, "test/sport/1")])
+def test_two_notes_of_different_sizes_or_logs_prove_nothing_alone(size: int, origin: str) -> None:
+    other = signed(size, seed("other"), origin=origin)
+    with pytest.raises(Malformed, match="the same origin and size"):
+        evidence.prove_notes(signed(4, seed("root")), other, LOG_KEY.public_key)
+
+
+def test_no_evidence_is_made_that_a_reader_would_refuse_as_too_large() -> None:
+    trees = {2**62: HugeTree(0), 2**62 + 1: HugeTree(1)}
+    ours, theirs = (SignedHistory(signed(size, root_at(tree, size)), tree) for size, tree in trees.items())
+    with pytest.raises(Malformed, match="the fork evidence is too large"):
+        prove(ours, theirs)
+
+
+def test_evidence_with_a_short_leaf_hash_is_malformed() -> None:
+    *start, (leaf, path) = codec.decode(proved(side(leaf_hashes(2, b"1")), side(leaf_hashes(3, b"2"))))
+    with pytest.raises(Malformed, match="expected a leaf hash and an inclusion proof"):
+        evidence.parse_evidence(codec.encode([*start, [leaf[:-1], path]]))
+
+
+def two_openings() -> bytes:
+    """Return the evidence that the district's root key has opened era 1 twice."""
+    _, leaves = openings(log_key=key("other log").public_key)
+    raw = evidence.prove_openings(*map(parse_leaf, leaves))
+    assert raw is not None
+    return raw
+
+
+def test_swapping_two_openings_makes_no_second_piece_of_evidence() -> None:
+    *start, first, second = codec.decode(two_openings())
+    with pytest.raises(Malformed, match="in ascending order"):
+        evidence.parse_evidence(codec.encode([*start, second, first]))
+
+
+def test_an_opening_in_evidence_needs_a_card_and_its_path() -> None:
+    *start, opening = codec.decode(two_openings())
+    adopt = format_governance(World().logs["district"].adopt())
+    for false in (opening[:-1], [*opening[:2], adopt, *opening[3:]]):
+        with pytest.raises(Malformed, match="for each opening entry"):
+            evidence.parse_evidence(codec.encode([*start, false]))
+
+
+def test_openings_that_the_same_root_key_signed_for_another_ledger_accuse_nobody() -> None:
+    with pytest.raises(VerificationError, match="not a public entry of this ledger"):
+        check_evidence(two_openings(), suspects(ledger_id=seed("other ledger")))
+
+
+def test_only_the_key_that_signed_twice_is_accused() -> None:
+    two_histories = proved(side(leaf_hashes(2, b"1")), side(leaf_hashes(2, b"2")))
+    assert evidence.accused_key([]) == ""
+    assert evidence.accused_key([two_histories]) == "log key"
+    assert evidence.accused_key([two_histories, two_openings()]) == "root key"
+
+
+def test_a_witness_is_not_accused_where_a_root_is_unknown() -> None:
+    """Two copies of an honest log were read apart, so the longer has no root at the size of the shorter."""
+    [log] = forked([2])
+    copies = [
+        audit(MemorySource(certified(tree(copy), copy)), log.world.ledger_id).agencies
+        for copy in (cut(log, 3), log)
+    ]
+    branches = [district.logs[0] for _, district, _ in copies]
+    assert evidence.false_witnesses(branches, witnesses_of(cards_of(copies[0]).values())) == {}

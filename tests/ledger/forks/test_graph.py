@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from ledger.forks.branches import START
 from ledger.forks.graph import ERAS_SHOWN, SIDES_SHOWN, fork_graph
 from ledger.forks.standing import Standing
 from ledger.log.state import head_of
@@ -16,7 +17,7 @@ from ledger.verify.log import LogVerifier
 from pledger.look.fork_drawing import fork_lines, fork_picture
 from pledger.look.style import templates
 from tests.support import hostile_trees
-from tests.support.forked_logs import cut, forked, reopened, work
+from tests.support.forked_logs import cut, dishonest, era_after, forked, nothing, reopened, work
 from tests.support.ledger_files import ALL, certified, pinned, tree
 from tests.support.memory_ledger import Files, Log, MemorySource
 
@@ -118,3 +119,15 @@ def test_the_picture_is_an_svg_file_whatever_the_agency_is_called(tmp_path: Path
     svg = ElementTree.fromstring(template.render(picture=fork_picture(graph, "</title><a>&", "ru")))
     assert "</title><a>&" in svg.findtext("{http://www.w3.org/2000/svg}title", "")
     assert "перенесено: 2 пакета" in svg.findtext("{*}desc", "")
+
+
+def test_an_era_that_keeps_nothing_has_the_whole_first_era_as_its_rival() -> None:
+    [log] = pinned([1])
+    era = era_after([log], START, 2)
+    dishonest(era, nothing(START), card=era.card())
+    graph = fork_graph(standing_in(tree(log, eras=(era,)), log))
+    assert graph is not None
+    assert [(run.role, run.era, run.start, run.end) for run in graph.runs] == [
+        ("rival", 1, 0, 4),
+        ("opening", 2, 0, 1),
+    ]

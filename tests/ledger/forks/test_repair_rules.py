@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ledger.crypto import verify_many
-from ledger.errors import MissingData
+from ledger.errors import Malformed, MissingData
 from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
     BranchFacts,
@@ -23,9 +23,10 @@ from ledger.forks.repair import (
 from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
 from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import reconcile_of
+from ledger.log.state import head_of, reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
+from ledger.tlog.tiles import ENTRY_BYTES_MAX
 from tests.simulator.reading_order import ReadEntry, reading_order
 from tests.support.attacks import covers
 from tests.support.edwards_curve import second_signature
@@ -42,7 +43,7 @@ from tests.support.forked_logs import (
     standing_with,
     work,
 )
-from tests.support.memory_ledger import HOUR, Log, World
+from tests.support.memory_ledger import HOUR, Log, World, seed
 
 
 def heads(*logs: Log) -> list[Head]:
@@ -378,3 +379,58 @@ def test_signatures_of_a_closed_branch_are_checked_in_one_batch() -> None:
     seen = new.before.__contains__
     choose_lists(cut(new, 1).state, branches_of([kept, closed]), opening_of(new).closes, seen, counting)
     assert batches == [2]
+
+
+def test_a_flood_of_branches_cannot_make_an_opening_too_large() -> None:
+    kept, longest, *others = forked([3, 2, *[1] * HEADS_MAX])
+    closes = choose_closes(branches_of([kept, longest, *others]), head_of(kept.state))
+    assert len(closes) == HEADS_MAX
+    assert head_of(longest.state) in closes
+
+
+def test_a_witness_that_is_behind_does_not_shorten_what_the_owner_trusts() -> None:
+    [log] = forked([2])
+    whole, behind = heads(log, cut(log, 3))
+    assert (
+        choose_kept(branches_of([log]), BranchFacts(trusted=whole, last_cosigned={"sport": behind})) == whole
+    )
+
+
+def test_an_era_without_a_sound_checkpoint_is_not_kept() -> None:
+    [log] = forked([1])
+    era = reopened([log])
+    work(era)
+    first, second = heads(log, era)
+    branches = branches_of([log, era])
+    assert choose_kept(branches, BranchFacts(sound={second: 1})) == first
+    assert choose_kept(branches, BranchFacts(sound={first: 1, second: 1})) == START
+
+
+def test_an_entry_that_outgrows_its_leaf_when_moved_is_rejected_and_stops_no_repair() -> None:
+    """The hour 0 takes fewer bytes than the hour of the repair."""
+    kept, closed = forked([2, 0])
+    overhead = len(closed.leaf(closed.entry([bytes(1000)]), hour=0)) - 1000
+    closed.append(closed.leaf(closed.entry([bytes(ENTRY_BYTES_MAX - overhead)]), hour=0))
+    plan = plan_for(era_after([kept], head_of(kept.state), 2), [kept, closed], heads(closed))
+    assert [entry.rule for entry in plan.lists.rejected] == ["leaf.form"]
+    assert plan.lists.moved == ()
+
+
+def test_no_late_entry_is_dismissed_while_a_roster_version_is_missing() -> None:
+    log, late = forked([0, 1])
+    log.append(log.leaf(log.entry([log.adopt(version=2, hash=seed("unknown roster"))])))
+    with pytest.raises(MissingData, match="roster"):
+        late_entries(late.leaves, log.state, log.entry_ids().__contains__, lambda _: False)
+
+
+def test_the_first_era_cannot_be_opened_as_a_repair() -> None:
+    [log] = forked([0])
+    with pytest.raises(Malformed, match="a repair must open era 2 or later"):
+        plan_for(log, [log], [])
+
+
+def test_entries_are_chosen_for_moving_only_right_after_the_opening_of_a_repair() -> None:
+    kept, closed = forked([2, 1])
+    for log in (cut(kept, 1), reopened([kept, closed])):
+        with pytest.raises(Malformed, match="only right after a valid opening"):
+            choose_lists(log.state, branches_of([closed]), heads(closed), lambda _: False)

@@ -499,3 +499,9 @@ def test_uncounted_names_each_line_that_does_not_count() -> None:
     signed: Note = parse_note(log.cosigned(["sport", "centre", "stranger"], keys={"centre": "centre log"}))
     names = [line.name for line in quorum.uncounted_lines(signed, log.state.authority, cards(world))]
     assert names == ["test/centre/witness", "test/stranger/witness"]
+
+
+def test_no_card_counts_on_the_checkpoint_of_another_log() -> None:
+    world = world_of()
+    signed = parse_note(world.logs["centre"].cosigned(FOUR))
+    assert quorum.counting_cards(signed, world.logs["sport"].state.authority, cards(world)) == {}

@@ -19,16 +19,18 @@ from ledger.governance.events import Revoke
 from ledger.origin import Place
 from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.proofs.record_proof import make_record_proof
+from ledger.records.credential import parse_award
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.proof import format_proof, parse_proof
+from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
 from tests.support import forked_logs
 from tests.support.ledger_files import certified, codes, tree
 from tests.support.ledger_files import pinned as pinned_branches
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
-from tests.support.record_proofs import RECORDS, receipt, shown
+from tests.support.record_proofs import RECORDS, award_file, receipt, shown
 
 
 @pytest.fixture(scope="module")
@@ -398,3 +400,49 @@ def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) 
     path = str(tmp_path / "none")
     typed = ["verify", path, "--ledger", world.ledger_id.hex(), "--lang", "ru"]
     assert f"ошибка: {path} не существует" in CliRunner().invoke(pledger, typed).stderr
+
+
+def test_a_proof_from_an_agency_outside_the_roster_is_not_verified(world: World) -> None:
+    [problem] = judge(world, format_proof(receipt(World(["museum"]).logs["museum"], 1))).problems
+    assert problem.code == "log.missing"
+    assert "no roster version has the log test/museum/1" in problem.text
+
+
+def test_a_log_without_a_valid_opening_has_no_key_for_a_proof(world: World) -> None:
+    twin = World(opened=False)
+    twin.logs["district"].append(b"noise")
+    report = judge(twin, shown(world.logs["district"]))
+    assert set(codes(report)) == {"leaf.form", "checkpoint.signature", "log.missing"}
+    assert "test/district/1 has no valid first entry" in [problem.text for problem in report.problems]
+
+
+def test_a_policy_gives_a_verdict_on_a_file_that_is_no_proof(world: World) -> None:
+    text = policy(world, world.logs["district"].key("log").public_key)
+    report = verify_with_key(b"noise", world.ledger_id, text)
+    assert (report.verdict, codes(report)) == ("failed", ["record.proof"])
+
+
+def test_a_log_cannot_give_a_receipt_for_the_entry_of_another_agency() -> None:
+    log = World().logs["district"]
+    log.append(log.leaf(log.private(RECORDS, agency="sport")))
+    text = policy(log.world, log.key("log").public_key)
+    [problem] = verify_with_key(format_proof(receipt(log, 2)), log.world.ledger_id, text).problems
+    assert problem.code == "record.proof"
+    assert "signed for sport, but is in the log test/district/1" in problem.text
+
+
+def test_an_award_is_neither_accepted_nor_blamed_by_a_log_with_a_false_checkpoint(world: World) -> None:
+    log = world.logs["district"]
+    proof, award = parse_award(award_file(shown(log)))
+    files = world.tree() | dataclasses.replace(log, log_key_name="stranger").files()
+    report = verify_proof(proof, MemorySource(files), world.ledger_id, verify_many, award=award)
+    assert (report.verdict, codes(report)) == ("failed", ["checkpoint.signature"])
+
+
+def test_an_outdated_copy_of_another_log_spoils_no_proof() -> None:
+    log = pinned()
+    proof = certified_receipt(log, log.world.logs)
+    for own in (log, log.world.logs["centre"]):
+        own.take(own.leaf(own.entry([own.adopt(cards=own.pins() | {"sport": (2, bytes(32))})])))
+    assert codes(verify(MemorySource(log.world.tree()), log.world.ledger_id)) == ["log.missing"]
+    assert at_level(log, proof) == ("verified", 4, [])

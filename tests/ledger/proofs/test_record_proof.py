@@ -11,7 +11,13 @@ from hypothesis import strategies as st
 from ledger import codec
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.leaf import make_leaf, parse_leaf
-from ledger.proofs.record_proof import RecordProof, check_record_proof, make_record_proof, parse_record_proof
+from ledger.proofs.record_proof import (
+    PATH_HASHES_MAX,
+    RecordProof,
+    check_record_proof,
+    make_record_proof,
+    parse_record_proof,
+)
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog import merkle
 from ledger.tlog.note import NoteVerifier, verifier_of
@@ -196,3 +202,16 @@ def test_no_bytes_give_a_traceback(data: bytes) -> None:
     for whole in (data, format_proof(replace(proof, extra=data)) if data else data):
         with pytest.raises(LedgerError):
             parse_record_proof(whole)
+
+
+def test_no_path_is_longer_than_the_largest_entry_needs() -> None:
+    longest = [bytes(32)] * PATH_HASHES_MAX
+    assert list(parse_record_proof(rewritten(path=longest)).path) == longest
+    with pytest.raises(Malformed, match="the path has more than 12 hashes"):
+        parse_record_proof(rewritten(path=[*longest, bytes(32)]))
+
+
+@pytest.mark.parametrize("changes", [{"owner_hash": bytes(31)}, {"path": [bytes(33)]}, {"path": ["x" * 32]}])
+def test_each_hash_of_a_record_proof_has_32_bytes(changes: dict[str, object]) -> None:
+    with pytest.raises(Malformed, match="must be hashes of 32 bytes"):
+        parse_record_proof(rewritten(DATA, **changes))

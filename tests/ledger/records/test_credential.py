@@ -9,6 +9,7 @@ import pytest
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed
 from ledger.records.credential import award_text, is_award, parse_award, proof_document, signed
+from tests.support.record_proofs import award_file
 
 DOCUMENT = {
     "@context": ["https://www.w3.org/ns/credentials/v2"],
@@ -43,3 +44,11 @@ def test_a_damaged_award_is_named_as_such(text: str) -> None:
 
 
 PROOF_VALUE = "z5pG2NqzeTUPsdhojFn1X18ys3NysZPhquzbDXdN8udb4pg4JF3pBttnFyCt5kTQgNxpY3cvT5HmZZKjPePz5i4Uu"
+
+
+def test_an_id_cannot_smuggle_statements_into_the_signed_text() -> None:
+    data = award_file(b"proof")
+    assert parse_award(data)[1] is not None
+    forged = json.loads(data) | {"id": "urn:award> <urn:other"}
+    with pytest.raises(Malformed, match="was changed"):
+        parse_award(json.dumps(forged).encode())

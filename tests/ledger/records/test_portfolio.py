@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from ledger.log.leaf import HOUR_MAX
-from ledger.records.portfolio import RecordAuthor, add, consent_fault, order_in_entry
+from ledger.records.portfolio import RecordAuthor, add, add_to_summary, consent_fault, order_in_entry
 from ledger.records.record import Basis, Record
 from tests.support.attacks import Attack, collector
 from tests.support.memory_ledger import DAY, key, record
@@ -518,3 +518,9 @@ def test_an_hour_at_the_end_of_the_calendar_is_no_crash() -> None:
     """The owner of a log chooses its hours."""
     [found] = pupil().judge(award(), day=HOUR_MAX // 24)
     assert found.rule.name == "record.period" and "no longer kept" in found.detail
+
+
+def test_a_mark_leaves_the_summary_as_it_was() -> None:
+    anna = pupil()
+    before = anna.portfolio.summary
+    assert add_to_summary(before, anna.take(record())) == anna.portfolio.summary == before

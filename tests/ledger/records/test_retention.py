@@ -13,7 +13,7 @@ from ledger.days import day_number, day_of
 from ledger.records.retention import SeenSchema, Shortening, announced_shortenings, last_day, shortenings
 from ledger.schema.record_types import RecordSchema, default_schema_json, kept_until, parse_record_schema
 from tests.support.agencies import mark
-from tests.support.memory_ledger import DAY
+from tests.support.memory_ledger import DAY, record
 
 MARK = mark("anna")
 
@@ -85,3 +85,7 @@ def test_a_changed_variant_can_shorten_a_retention(
         kind["variant"] = exams | variant
     [found] = shortenings(keeping(months), parse_record_schema(value))
     assert (found.months_before, found.months_after) == expected
+
+
+def test_no_last_day_is_guessed_for_a_kind_that_no_version_has() -> None:
+    assert last_day(seen((12, 0)), record("chess_award"), DAY) is None

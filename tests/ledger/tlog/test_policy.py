@@ -13,7 +13,7 @@ from ledger.tlog.checkpoint import Checkpoint, format_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import TYPE_COSIGNATURE, format_note, format_vkey, parse_note, sign_note, verifier_of
-from ledger.tlog.policy import check_quorum, parse_policy
+from ledger.tlog.policy import LINES_MAX, check_quorum, parse_policy
 from tests.support.memory_ledger import key
 from tests.support.work import Work, steep
 
@@ -98,3 +98,20 @@ def test_a_policy_of_any_depth_is_read_in_as_many_steps_as_it_has_lines() -> Non
 
     task(1500)()
     assert steep(task, 50) == {}
+
+
+def test_a_policy_has_a_limited_number_of_lines() -> None:
+    longest = "\n" * (LINES_MAX - 1) + "quorum none"
+    assert parse_policy(longest).quorum == "none"
+    with pytest.raises(Malformed, match="more than 5000 lines"):
+        parse_policy("\n" + longest)
+
+
+def test_the_key_of_a_log_cannot_be_a_witness() -> None:
+    with pytest.raises(Malformed, match="line 1: the key of witness a is not a cosignature key"):
+        parse_policy(f"witness a {LOG}\nquorum a")
+
+
+def test_a_witness_needs_no_address() -> None:
+    parsed = parse_policy(f"witness a {WITNESSES['a']}\nquorum a")
+    assert (list(parsed.witnesses), parsed.urls) == (["a"], {})

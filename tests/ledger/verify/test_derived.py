@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from ledger.errors import MissingData
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import TileBuilder
 from ledger.verify.ledger import verify
@@ -55,3 +56,34 @@ def test_the_builder_goes_on_where_a_tree_ends(start: int, size: int) -> None:
     builder = TileBuilder(MemoryTree(hashes[:start]), start)
     built = [made for at in range(start, size, 256) for made in builder.add_bundle(hashes[at : at + 256])]
     assert [*built, *builder.partial_tiles()] == [(tile, b"".join(nodes)) for tile, nodes in expected]
+
+
+class UnreadableKey(MemorySource):
+    """Lists the vkey, but cannot read it."""
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        if path.endswith("/vkey"):
+            raise MissingData("permission denied")
+        return super().read(path, offset, bytes_max=bytes_max)
+
+
+def test_an_unreadable_vkey_is_named_and_changes_no_verdict() -> None:
+    report = verify(UnreadableKey(TREE), WORLD.ledger_id)
+    assert report.verdict == "verified"
+    [warning] = report.warnings
+    assert "log/sport/1/vkey" in warning
+
+
+def test_noise_in_place_of_an_earlier_bundle_is_named() -> None:
+    path = "log/sport/1/tile/entries/000.p/7"
+    report = verify(MemorySource(TREE | {path: b"noise"}), WORLD.ledger_id)
+    assert (report.verdict, report.warnings) == ("verified", (f"{path} does not match the signed entries",))
+
+
+def test_only_so_many_wrong_tiles_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The real limit takes a log of 256,000 entries."""
+    monkeypatch.setattr("ledger.verify.derived.PROBLEMS_MAX", 2)
+    wrong = {path: flipped(data) for path, data in TREE.items() if "/tile/0/" in path}
+    report = verify(MemorySource(TREE | wrong), WORLD.ledger_id)
+    assert len(wrong) == 3
+    assert [problem.code for problem in report.problems] == ["tile.content"] * 2

@@ -22,8 +22,9 @@ from ledger.verify.fast_path import extend_plain, judge_bundle, split
 from ledger.verify.ledger import verify
 from ledger.verify.log import LogVerifier
 from pledger.base.workers import judging_ahead
-from tests.support.big_log import OPENED, plain_log
-from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, seed
+from tests.support.big_log import OPENED, fill, plain_log
+from tests.support.forked_logs import forked, reopened
+from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, record, seed
 
 LOG = plain_log(30)
 RAWS = LOG.leaves[OPENED:]
@@ -195,3 +196,27 @@ def test_the_entry_index_finds_exactly_the_added_ids(ids: list[bytes]) -> None:
     assert all(entry_id[:20] in kept or index.find(entry_id) is None for entry_id in alike)
     assert not ids or not index.add_private([ids[0]], len(ids))
     assert not index.add_private([bytes(32), bytes(32)], 0)
+
+
+def test_a_public_entry_without_its_records_does_not_pass_as_private() -> None:
+    entry = LOG.entry([LOG.grant("friend")], by="clerk")
+    raw = codec.encode([1, BEFORE.head, HOUR, entry.header.raw, entry.signature, []])
+    assert quick(BEFORE, [raw]) is None
+
+
+@pytest.mark.parametrize(
+    ("source", "rule"),
+    [("era 1", "entry.repeated"), ("era 2", "entry.repeated"), ("stranger", "author.unknown")],
+)
+def test_a_plain_bundle_is_still_judged_against_the_log_before_it(source: str, rule: str) -> None:
+    [log] = forked([1], world=World(["district"]))
+    era = reopened([log], hour=HOUR)
+    fill(era, 255)
+    entries = {
+        "era 1": _entry(log.leaves[-1]),
+        "era 2": _entry(era.leaves[-1]),
+        "stranger": era.private([record()], by="stranger"),
+    }
+    era.append(era.leaf(entries[source], hour=era.state.hour))
+    report = verify(MemorySource(log.world.tree() | log.files() | era.files()), log.world.ledger_id)
+    assert [(problem.code, problem.index) for problem in report.problems] == [(rule, 256)]

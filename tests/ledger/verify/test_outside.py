@@ -68,3 +68,10 @@ def test_a_named_log_that_the_rosters_lack_is_missed() -> None:
     newcomer = format_vkey(verifier_of("test/lyceum/1", key("other").public_key))
     policy = parse_policy(f"log {files['log/sport/1/vkey'].decode()}log {newcomer}\n{POLICY}")
     assert require_witnesses(audit(MemorySource(files), WORLD.ledger_id), policy).verdict == "incomplete"
+
+
+def test_a_missing_log_does_not_pass_as_witnessed() -> None:
+    files = {path: data for path, data in WORLD.tree().items() if path.startswith("roster/")}
+    report = require_witnesses(audit(MemorySource(files), WORLD.ledger_id), parse_policy(POLICY))
+    assert [problem.code for problem in report.problems] == ["log.missing"]
+    assert "witnesses" not in report.completed

@@ -7,16 +7,18 @@ import json
 
 import pytest
 
+from ledger.governance.roster import parse_roster
 from ledger.log.state import head_of
 from ledger.verify.changes import audited_counts, log_changes, roster_changes
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit
-from ledger.verify.since import compare_with_earlier, states_of
+from ledger.verify.since import compare_with_earlier, permanent_entry_ids, states_of
 from tests.support.attacks import covers
-from tests.support.forked_logs import cut, reopened, work
+from tests.support.forked_logs import cut, forked, reopened, work
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, repaired, tree
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.rewrites import TRICKS, rewritten, shortened
+from tests.support.roster_versions import small_schema
 
 
 def problems(ledger_id: bytes, before: dict[str, bytes], after: dict[str, bytes]) -> list[tuple[str, str]]:
@@ -118,3 +120,35 @@ def test_a_damaged_copy_is_not_blamed_on_a_rewrite() -> None:
     new = audit(MemorySource(files | {path: b""}), ledger_id, compared=states_of(old))
     found = findings_of(compare_with_earlier(old, new))
     assert ([problem.file for problem in found.others], found.checks["since"]) == ([path], "not_run")
+
+
+def test_a_roster_version_cannot_be_left_out_of_the_later_copy() -> None:
+    world = World(record_schema=small_schema())
+    without = world.tree()
+    world.next_roster(world.root_names, last_write_day=30_000)
+    assert problems(world.ledger_id, world.tree(), without) == [("roster.missing", "bundle")]
+
+
+def test_a_leaf_of_noise_keeps_its_place_but_need_not_stay_in_the_log() -> None:
+    [log] = forked([0], world=World(["district"]))
+    log.append(b"noise")
+    [entry_id] = work(log)
+    [agency] = audit(MemorySource(tree(log)), log.world.ledger_id).agencies
+    assert list(permanent_entry_ids(agency))[2:] == [None, entry_id]
+
+
+def test_a_checkpoint_without_leaves_is_a_problem_until_its_leaves_arrive() -> None:
+    [log] = pinned([1])
+    behind = tree(cut(log, 3))
+    before = behind | {"log/district/1/unexplained/0": log.checkpoint()}
+    assert problems(log.world.ledger_id, before, behind) == [("log.missing", "bundle")]
+    assert problems(log.world.ledger_id, before, tree(log)) == []
+
+
+def test_an_invalid_record_schema_hides_no_change_of_the_roster() -> None:
+    first = World(record_schema=small_schema()).roster
+    value = json.loads(first.raw) | {"version": 2, "prev": first.hash.hex()}
+    value["record_schema"]["kinds"]["notice"]["retention_months"] = "for ever"
+    [change] = roster_changes([first, parse_roster(json.dumps(value).encode())], 1)
+    assert change.code == "roster"
+    assert "retention_months" in change.text
