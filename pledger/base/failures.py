@@ -53,8 +53,9 @@ class Unforeseen(LedgerError):
 
 @contextmanager
 def contained(work: Work) -> Iterator[None]:
-    """Convert any exception in the block other than a `LedgerError` into `Unforeseen`, and log it with
-    `note`.
+    """Convert any exception in the block into `Unforeseen`, and log it with `note`.
+
+    A `LedgerError` passes unchanged.
     """
     try:
         yield

@@ -162,8 +162,9 @@ def sync_folder(folder: Path) -> None:
 
 
 def forget_cached(stream: BinaryIO) -> None:
-    """Drop a synced file from the system's cache, where possible, so that the next reads come from
-    the disk.
+    """Drop a synced file from the system's cache, where possible.
+
+    The next reads then come from the disk.
     """
     if sys.platform == "linux":
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -265,8 +266,9 @@ def as_caller() -> Iterator[None]:
 
 
 def give_up_root() -> None:
-    """Drop root permanently inside `as_owner`, so that an attacker who takes over this process cannot regain
-    it.
+    """Drop root permanently inside `as_owner`.
+
+    An attacker who takes over this process then cannot become root again.
     """
     if sys.platform == "linux":
         os.setresuid(*[os.geteuid()] * 3)
@@ -364,9 +366,7 @@ def unmounted_above(path: Path) -> Path | None:
 
 
 def cloud_folder_of(path: Path) -> Path | None:
-    """Return the folder at or above ``path`` that a known cloud service synchronises; None if
-    there is none.
-    """
+    """Return the folder at or above ``path`` that a known cloud service synchronises, or None."""
     named = {Path(os.environ[name]).resolve() for name in _CLOUD_VARIABLES if os.environ.get(name)}
     above = (path.resolve(), *path.resolve().parents)
     return next((folder for folder in above if folder in named or _CLOUD.fullmatch(folder.name)), None)

@@ -59,12 +59,12 @@ def write(path: Path, members: Iterable[tuple[str, bytes]]) -> int:
 def members_of(
     source: Source, ledger_id: bytes, branches: Callable[[Origin], Sequence[str]] | None = None
 ) -> Iterator[tuple[str, bytes]]:
-    """Yield path and content of every log and roster file for a dossier (the ZIP for auditors), sorted by
-    path.
+    """Yield path and content of every log and roster file for a dossier, sorted by path.
 
-    ``source`` has the files. ``branches`` returns the names of an era's branches; without ``branches`` they
-    come from the list of files in ``source``. Raise `MissingData` if a file is missing that a published
-    checkpoint covers. The files are not verified here: the caller verifies the finished dossier.
+    A dossier is the ZIP file for auditors. ``source`` has the files. ``branches`` returns the names of an
+    era's branches; without ``branches`` they come from the list of files in ``source``. Raise `MissingData`
+    if a file is missing that a published checkpoint covers. The files are not verified here: the caller
+    verifies the finished dossier.
     """
     first = _read_required(source, RosterPath(1, is_note=False))
     if parse_roster(first).hash != ledger_id:

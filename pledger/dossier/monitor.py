@@ -204,9 +204,7 @@ class Monitor:
         return rosters, self._copy.verify(rosters, known, found.offers)
 
     def _ask(self, urls: Sequence[str], found: Round, agency: str | None = None) -> None:
-        """Download a node's files from the first of its addresses that answers, unless this round has done
-        so.
-        """
+        """Download a node's files from the first of its addresses that answers, once in a round."""
         for url in urls:
             if url not in found.asked:
                 try:
@@ -282,8 +280,9 @@ class Monitor:
     def _stalled_logs(
         self, verified: Verified, roster: Roster, found: Round, hour: int
     ) -> Iterator[Observation]:
-        """Yield a finding for each log that is shorter on all nodes than in the copy, or has no
-        recent entry.
+        """Yield a finding for each log that has stalled.
+
+        Such a log is shorter on all nodes than in the copy, or has no recent entry.
         """
         for agency, log in verified.logs.items():
             if agency not in roster.agencies:

@@ -168,8 +168,9 @@ class HttpSource:
 
 
 class LimitedSource:
-    """Limits the bytes and the time spent on an untrusted source, so that it cannot fill the disk or stall a
-    run.
+    """Limits the bytes and the time spent on an untrusted source.
+
+    Otherwise the source could fill the disk or stall a run.
     """
 
     def __init__(self, source: Source, *, bytes_max: int, seconds_max: float) -> None:

@@ -107,8 +107,9 @@ def draft_facts(
 
 
 def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str, str]]:
-    """Convert values to the types that records store; also return an error for each value of an unsupported
-    type.
+    """Convert values to the types that records store.
+
+    Also return an error for each value of an unsupported type.
     """
     values = dict[str, Any]()
     faults = dict[str, str]()

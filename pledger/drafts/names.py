@@ -158,9 +158,7 @@ def sort_key(name: str) -> tuple[str, str]:
 
 
 def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:
-    """Return the words that remain after ``others`` are removed; None if ``words`` lacks a word of
-    ``others``.
-    """
+    """Return ``words`` without ``others``; None if ``words`` lacks a word of ``others``."""
     remaining = list(words)
     for removed in others:
         match = next((word for word in remaining if _look_same(word, removed)), None)
@@ -281,8 +279,9 @@ def _class_before(year: str, class_name: str, earlier: str) -> str:
 
 @erasable_cache(maxsize=8192)
 def loose(class_name: str) -> str:
-    """Return the name of a class in the form that is used for comparison: 8б, 8-Б, 8 «Б» and 08Б are
-    equal, but 1-1 and 11 are not.
+    """Return the name of a class in the form that is used for comparison.
+
+    In this form 8б, 8-Б, 8 «Б» and 08Б are equal, but 1-1 and 11 are not.
     """
     parts = re.split(r"(?<=\d)[\W_]+(?=\d)", class_name.casefold())
     return look_of("-".join(re.sub(r"[\W_]+", "", part) for part in parts)).lstrip("0")

@@ -104,8 +104,9 @@ class PupilChooser:
     def choose(
         self, facts: Mapping[int, object], *, needs_notice: bool
     ) -> tuple[dict[int, str], list[UnsurePupil]]:
-        """Return the local id (or `NOTHING`, to skip) for each unambiguous row, and the rows that need a
-        decision.
+        """Return the local id for each unambiguous row, and the rows that need a decision.
+
+        A row that is to be skipped gets `NOTHING` as its local id.
 
         ``facts`` has equal values for rows that record the same fact; two such rows with the same name may be
         two different children. ``needs_notice`` is set if records for a pupil who has left need a
@@ -219,8 +220,9 @@ class PupilChooser:
     def _narrow(
         self, mention: Mention, main_class: str, needs_notice: bool
     ) -> tuple[tuple[KnownPupil, ...], str]:
-        """Return the pupils that a row may refer to, and the reason to ask the user ("" if the match is
-        certain).
+        """Return the pupils that a row may refer to, and the reason to ask the user.
+
+        The reason is "" if the match is certain.
         """
         pupils = self._found[mention]
         class_name = mention.class_name

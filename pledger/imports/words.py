@@ -19,10 +19,9 @@ _ACCENTS = str.maketrans(
 
 @erasable_cache(maxsize=65536)
 def plain(text: str) -> str:
-    """Return a text in the form in which texts are compared: small letters without accents, е for ё, single
-    spaces.
+    """Return a text in the form in which texts are compared.
 
-    "courseName" becomes two words.
+    That form has small letters without accents, е for ё, and single spaces. "courseName" becomes two words.
     """
     small = _HUMP.sub(" ", text).casefold().translate(_ACCENTS)
     return " ".join(_HUMP.sub(" ", small).split())  # again, so that a plain text stays as it is

@@ -47,8 +47,9 @@ VERSION_MAX = 10**6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadRow:
-    """A log's size and root hash on a node, with the certified size and the size that this node
-    has cosigned.
+    """A log's size and root hash on a node.
+
+    The row also has the certified size, and the size that this node has cosigned.
     """
 
     agency: str
@@ -85,8 +86,9 @@ RosterName = tuple[int, bytes]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeadList:
-    """A node's list of its logs with their sizes and roots: all rows, or only the changed rows (``is_whole``
-    is false).
+    """A node's list of its logs, with their sizes and roots.
+
+    If ``is_whole`` is false, the list has only the changed rows.
     """
 
     ledger_id: bytes
@@ -122,8 +124,10 @@ class _Answer(ListForm, frozen=True):
 
 
 def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
-    """Return the SHA-256 of a node's roster version and its list of logs, by which polling nodes notice a
-    change. ``rows`` has size and root of each log, sorted by agency and era.
+    """Return the SHA-256 of a node's roster version and its list of logs.
+
+    Polling nodes notice a change by this digest. ``rows`` has size and root of each log, sorted by agency and
+    era.
     """
     return hashlib.sha256(codec.encode([list(roster), [row.value for row in rows]])).digest()
 
@@ -206,8 +210,9 @@ def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
 
 
 class HeadListHistory:
-    """Keeps the current and recent versions of a node's list of logs, so that clients can be sent only the
-    changes.
+    """Keeps the current and recent versions of a node's list of logs.
+
+    With these versions, the node can send a client only the changes.
     """
 
     def __init__(self, ledger_id: bytes) -> None:

@@ -57,9 +57,7 @@ class RosterFiles:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invitation:
-    """The address of a node, with the ledger id and the roster hash against which the node's data is
-    verified.
-    """
+    """A node's address, with the ledger id and roster hash against which its data is verified."""
 
     url: str
     ledger_id: bytes

@@ -88,9 +88,7 @@ class JoinRequest:
         return format_code(hashlib.sha256(LABEL + self.raw).digest())
 
     def check_current(self, rosters: Sequence[Roster], today: int) -> None:
-        """Raise `VerificationError` unless the request is for this chain of rosters, and is valid
-        ``today``.
-        """
+        """Raise `VerificationError` unless the request is for this roster chain, and valid ``today``."""
         if self.ledger_id != rosters[0].hash or all(one.hash != self.roster_hash for one in rosters):
             raise VerificationError(
                 "the request to join was made with an invitation to another ledger, or to a conflicting "

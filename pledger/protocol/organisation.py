@@ -1,5 +1,6 @@
-"""Defines the name and contact details of a school or club, as a node shows them to families, outsiders and
-staff.
+"""Defines the name and contact details of a school or club.
+
+A node shows them to families, outsiders and staff.
 """
 
 from __future__ import annotations

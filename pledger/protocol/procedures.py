@@ -259,8 +259,9 @@ def fetch_consistency(origin: Origin, old: int, new: int, branch: str = "") -> P
 
 
 def fetch_tile(origin: Origin, tile: Tile, tiles: FetchedTiles, branch: str = "") -> Procedure[None]:
-    """Fetch a hash tile and add it to ``tiles``; raise `VerificationError` if the node does not have the
-    tile.
+    """Fetch a hash tile and add it to ``tiles``.
+
+    Raises `VerificationError` if the node does not have the tile.
     """
     path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
     raw = yield from fetch_file(path)

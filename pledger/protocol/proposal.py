@@ -88,8 +88,9 @@ class DeskChange(NamedSchool, frozen=True):
 
 
 class Decision(NamedProposal, frozen=True):
-    """The arguments of ``answer``: the reason for declining a proposal, or the hash of the record made from
-    it.
+    """The arguments of ``answer``, which decides on a proposal.
+
+    They give the reason for declining the proposal, or the hash of the record made from it.
     """
 
     reason: Reason | Literal[""]

@@ -40,8 +40,10 @@ class BodyAuthor:
     signer: Signer
 
     def sign(self, request: Request) -> Request:
-        """Add a header with the author's signature on the body's hash, so that the node accepts a large
-        upload. A request with at most `UNSIGNED_BYTES_MAX` bytes is returned unchanged.
+        """Add a header with the author's signature on the body's hash.
+
+        The node accepts a large upload only with this header. A request with at most `UNSIGNED_BYTES_MAX`
+        bytes is returned unchanged.
         """
         if len(request.body) <= UNSIGNED_BYTES_MAX:
             return request

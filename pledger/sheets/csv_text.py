@@ -60,8 +60,10 @@ class DecodedText:
 
 
 def decode(data: bytes, file: str, encoding: str = "") -> DecodedText:
-    """Decode the bytes of a text file by byte order mark, else by ``encoding``, else as UTF-8 or by a
-    guess.
+    """Decode the bytes of a text file.
+
+    A byte order mark decides first, and then ``encoding``. Without either, the file is read as UTF-8, or its
+    encoding is guessed.
 
     Raises `ListMalformed` if the bytes are not text in the encoding; the error names the row and gives
     advice.
@@ -174,10 +176,10 @@ def read_csv(text: str) -> Sheet:
 
 
 def _fit_of(lines: Sequence[str], delimiter: str) -> tuple[float, int]:
-    """Rate a delimiter: return the share of the first rows that have the most common cell count, and that
-    count.
+    """Rate a delimiter by how evenly it divides the first rows.
 
-    Rows with a single cell are not counted as a match.
+    Return the share of these rows that have the most common cell count, and that count. Rows with a single
+    cell are not counted as a match.
     """
     rows = islice(_split(lines, delimiter, 0), _SAMPLE_ROWS)
     sizes = Counter(len(cells) for cells, _ in rows if any(cells))

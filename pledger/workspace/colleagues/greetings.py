@@ -49,8 +49,9 @@ Stage: TypeAlias = Literal["", "waiting", "added", "expired", "contested"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Terms:
-    """The settings for a colleague: the name, the last day of the exchange, and whether only names are
-    shared.
+    """The settings for a colleague.
+
+    They are the name, the last day of the exchange, and whether only names are shared.
     """
 
     name: str
@@ -95,17 +96,16 @@ class OwnCode:
         return "expired" if today <= self.last_day + JOIN_DAYS else ""
 
     def is_open(self, today: int) -> bool:
-        """Return whether colleagues can still use the code: it has not expired, and no second key has used
-        it.
+        """Return whether colleagues can still use the code.
+
+        They can until the code expires, or until a second key has used it.
         """
         return today <= self.last_day and not self.is_contested
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Greeting:
-    """An unanswered message in the shared folder, by which this workspace offers to add somebody as a
-    colleague.
-    """
+    """This workspace's unanswered offer, in the shared folder, to add somebody as a colleague."""
 
     code: str = field(repr=False)
     terms: Terms

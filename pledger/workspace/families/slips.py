@@ -197,8 +197,9 @@ def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list
 
 
 def _name_hash(pupil: Pupil, seed: bytes) -> bytes:
-    """Hash a pupil's name with a secret from the access slip's ``seed``, so that the slip's record does not
-    reveal the name.
+    """Hash a pupil's name with a secret from the access slip's ``seed``.
+
+    Because of the secret, the slip's record does not reveal the name.
     """
     return name_hash(pupil.name, name_secret(seed))
 
@@ -234,8 +235,7 @@ def address_for_families(session: Session) -> str:
 
 
 def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> SubmitResult:
-    """Sign and send the records with the public keys of new access slips for families; return the node's
-    result.
+    """Sign and send the records with the public keys of new access slips; return the node's result.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.
     """

@@ -158,8 +158,9 @@ def _level_of(row: Row) -> int:
 
 
 def _is_early(draft: YearDraft, day: str) -> bool:
-    """Return whether a date is before the new school year, such as the date on which a pupil first joined the
-    school.
+    """Return whether a date is before the new school year.
+
+    An example is the date on which a pupil first joined the school.
     """
     return "" < day < f"{draft.year}-09-01"
 

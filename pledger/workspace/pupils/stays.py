@@ -25,15 +25,14 @@ def join_stays(session: Session, earlier: Pupil, later: Pupil) -> None:
 
 
 def separate_stay(session: Session, earlier: Pupil) -> None:
-    """Note that a former pupil is not the same child as the later pupil to whom the class register had linked
-    her.
-    """
+    """Note that a former pupil and a later pupil, linked in the class register, are different children."""
     _store(session, earlier, earlier.pseudonym)
 
 
 def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
-    """Return the former pupils who could be the same child as ``later``: they left before, and are not linked
-    yet.
+    """Return the former pupils who could be the same child as ``later``.
+
+    These pupils left before ``later`` came, and are not linked yet.
     """
     first_day = later.first_enrolment.day if later.first_enrolment else ""
     taken = {pupil.pseudonym for pupil in (later, *earlier_stays(pupils, later))}

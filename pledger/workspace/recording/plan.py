@@ -321,10 +321,9 @@ def fetch_verdicts(session: Session, drafts: Sequence[Draft], records: Sequence[
 
 
 def flush_outbox(session: Session) -> bool:
-    """Send the outbox's waiting entries before a new list is checked; return False and tell the user if
-    sending stopped.
+    """Send the outbox's waiting entries before a new list is checked.
 
-    The node needs them for correct verdicts on new records.
+    The node needs them for correct verdicts on new records. If sending stops, tell the user and return False.
     """
     try:
         delivery = catch_up(session, "send").delivery

@@ -144,8 +144,9 @@ def submit_entries(
     named: PupilNames = NOBODY,
     offline: bool,
 ) -> SubmitResult:
-    """Store signed entries, send all waiting entries unless ``offline``, and return the result for
-    ``entries``.
+    """Store signed entries, and return what happened to them.
+
+    Unless ``offline``, all waiting entries are sent. The result is only about ``entries``.
     """
     session.store_entries(entries, named)
     if offline or not entries:

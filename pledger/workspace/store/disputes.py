@@ -33,10 +33,9 @@ def store_disputes(store: SealedStore, disputes: Disputes) -> int:
 
 
 def note_fetch_result(store: SealedStore, failed_ms: int) -> None:
-    """Store ``failed_ms`` as the time since which families' requests could not be fetched, unless one is
-    stored.
+    """Store ``failed_ms`` as the time since which families' requests could not be fetched.
 
-    0 means that fetching has succeeded, and clears the time.
+    If a time is stored already, it stays. 0 means that fetching has succeeded, and clears the time.
     """
     if bool(failed_ms) != bool(NEWS_FAILED_MS.read(store)):
         NEWS_FAILED_MS.write(store, failed_ms)

@@ -176,8 +176,9 @@ class ConfirmedEntries(ListForm, frozen=True, kw_only=True):
 
 
 class CutOffEntries(ListForm, frozen=True, kw_only=True):
-    """The entries after the cut-off of an agency that has left, cached with the count of ``accepted``
-    entries.
+    """The entries after the cut-off of an agency that has left.
+
+    They are cached together with the count of ``accepted`` entries.
     """
 
     accepted: int = 0
@@ -242,9 +243,7 @@ class Outbox:
         return self._ids_where("stage = 'accepted'")
 
     def confirmed(self) -> ConfirmedEntries:
-        """Return the entries that the node was last seen to have in its log, as stored by
-        `note_confirmed`.
-        """
+        """Return the entries that were last seen in the node's log, as stored by `note_confirmed`."""
         return _CONFIRMED.read(self._sealed)
 
     def note_confirmed(self, confirmed: ConfirmedEntries) -> None:
@@ -479,8 +478,9 @@ class Outbox:
         return [found[place] for place in sorted(found)]  # ORDER BY would copy all rows into memory
 
     def _read(self, name: str, stage: str, sealed: object) -> OutboxEntry:
-        """Return the entry in a row; raise `DamagedWorkspace` if the row is damaged or belongs to another
-        entry.
+        """Return the entry in a row.
+
+        Raises `DamagedWorkspace` if the row is damaged, or belongs to another entry.
         """
         if not isinstance(sealed, bytes):  # SQLite stores the type with each value
             raise self._sealed.damage_error(name)
@@ -612,8 +612,9 @@ def accepted(
 
 
 def is_same_place(one: bytes, other: bytes) -> bool:
-    """Return whether two receipts have the same leaf at the same index, and therefore the same history before
-    it.
+    """Return whether two receipts have the same leaf at the same index.
+
+    If so, they also have the same history before that leaf.
     """
     first = parse_proof(one)
     second = parse_proof(other)

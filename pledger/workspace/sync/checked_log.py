@@ -48,8 +48,9 @@ Warn = Callable[[str], None]
 
 
 def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
-    """Check the agency's log on its node with `checked_state`, keeping the bookmark in ``folder``; return the
-    state.
+    """Check the agency's log on its node with `checked_state`, and return the log's state.
+
+    The bookmark is kept in ``folder``.
     """
     with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
@@ -109,8 +110,9 @@ def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
 def _check_new_leaves(
     source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
 ) -> ChainState | None:
-    """Check only the leaves after ``state``, and return the new state; None if the whole log must
-    be checked.
+    """Check only the leaves after ``state``, and return the new state.
+
+    Return None if the whole log must be checked.
     """
     origin = state.origin
     card = state.authority.card

@@ -68,8 +68,9 @@ class Trust:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
-    """One pupil's records that the node reports as destroyed without proof, so that a person has
-    to decide.
+    """One pupil's records that the node reports as destroyed without proof.
+
+    A person has to decide about them.
     """
 
     name: str
@@ -129,8 +130,9 @@ def cases_in(hidden: HiddenRecords) -> list[Case]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Erasures:
-    """Applies the erasures that the node reports to this key's entries and to the copies of colleagues'
-    entries.
+    """Applies the erasures that the node reports.
+
+    They apply to this key's entries, and to the copies of colleagues' entries.
     """
 
     store: SealedStore
@@ -194,8 +196,9 @@ class Erasures:
         return Applied(requested=len(after.requested - before.requested), shown_again=len(undone))
 
     def judge(self, trust: Trust, fetch_proofs: Callable[[Sequence[bytes]], list[ErasureProof]]) -> Judged:
-        """Look for proofs that the hidden records were rightly erased; destroy the proven copies after
-        `DAYS_HIDDEN`.
+        """Look for proofs that the hidden records were rightly erased.
+
+        Copies with such a proof are destroyed after `DAYS_HIDDEN`.
 
         Call this method only after `hide`, with the node's current answer and a confirmed clock.
         ``fetch_proofs`` asks the node about some pupils. If that call raises, the records stay hidden, and

@@ -40,8 +40,9 @@ def keep_cards(workspace: WorkspaceFolder, cards: Cards) -> None:
 
 
 def start_search(workspace: WorkspaceFolder, now_s: int) -> bool:
-    """Return whether `PAUSE_S` have passed since the last search for the node; if so, store the
-    current time.
+    """Return whether `PAUSE_S` have passed since the last search for the node.
+
+    If so, store the current time as that of the last search.
     """
     if 0 <= now_s - int(_note(workspace, _SEARCHED) or 0) < PAUSE_S:
         return False

@@ -61,8 +61,9 @@ KeyStatus = Literal["unknown", "granted", "revoked"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
-    """A node's rosters and cards, verified against an invitation: all that a workspace needs to connect to
-    it.
+    """A node's rosters and cards, verified against an invitation.
+
+    A workspace needs nothing else to connect to the node.
     """
 
     source: Source
@@ -106,10 +107,10 @@ def fetch_key_status(
 
 
 def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]:
-    """Return a key's status from the receipt of its last grant or revocation; None unless a current registrar
-    signed that.
+    """Return a key's status from the receipt of its last grant or revocation.
 
-    Only "unknown" is accepted from the node without proof, because it gives no rights.
+    Return None unless a current registrar signed that entry. Only "unknown" is accepted from the node without
+    proof, because it gives no rights.
     """
     try:
         receipt = yield from fetch_key_receipt(key)

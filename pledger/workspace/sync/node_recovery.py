@@ -71,8 +71,7 @@ def fetch_losses(session: Session) -> bool:
 
 
 def resend_for_families(session: Session, report: LossReport, *, has_all_entries: bool) -> None:
-    """Resend to a restored node all requests that this key has signed for families, and the proofs of
-    erasures.
+    """Resend to a restored node the proofs of erasure, and all requests that this key signed for families.
 
     With ``has_all_entries``, also tell the node that this workspace has nothing more to resend. After an
     error the next command starts again.

@@ -30,8 +30,7 @@ OWN_RIGHTS = SealedValue("own_rights", tuple[StaffKey, ...])
 
 
 def fetch_rights(session: Session) -> list[StaffKey]:
-    """Fetch the rights of the school's staff (`Session.colleagues`), store this key's rights, and return them
-    all.
+    """Fetch and return the rights of the school's staff (`Session.colleagues`); store this key's rights.
 
     Expired rights stay stored, so that a page can show when they ended.
     """

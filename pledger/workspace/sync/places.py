@@ -78,8 +78,9 @@ class Cards:
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
     def log(self, origin: Origin) -> NoteVerifier:
-        """Return the key that verifies checkpoints of the log ``origin``; raise `VerificationError` if
-        unknown.
+        """Return the key that verifies checkpoints of the log ``origin``.
+
+        Raises `VerificationError` if the log is unknown.
         """
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
