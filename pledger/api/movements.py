@@ -32,6 +32,7 @@ def draft_moves(
     class_name: str,
     level: str,
     day: str,
+    *,
     confirmed: Collection[str],
 ) -> Drafted:
     """Draft each pupil's enrolment in a class from ``day`` (ISO) on; raise as `draft_move`."""

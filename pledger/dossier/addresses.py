@@ -87,7 +87,7 @@ class StoreSource:
             data: bytes = self._system.cat_file(file, start=0, end=bytes_max + 1) if size else b""
         except FileNotFoundError:  # a partial tile is deleted once the full tile is there
             return None
-        except Exception as error:  # each kind of store raises its own classes
+        except Exception as error:  # noqa: BLE001 - each kind of store raises its own classes
             raise self._read_error(error) from None
         if len(data) > bytes_max:
             raise Malformed("the file exceeds its size limit of {most} bytes", bytes_max)
@@ -104,7 +104,7 @@ class StoreSource:
                 listed: dict[str, Any] = self._system.find(self._root, detail=True)
             except FileNotFoundError:
                 listed = {}
-            except Exception as error:
+            except Exception as error:  # noqa: BLE001 - each kind of store raises its own classes
                 raise self._read_error(error) from None
             self._system.invalidate_cache()  # or fsspec would deny that any newer file exists
             start = len(self._root) + 1

@@ -233,7 +233,7 @@ class Monitor:
                 branches,
                 str(self._copy.path),
                 self._progress,
-                check_rosters,
+                check_rosters=check_rosters,
                 offers=found.offers,
             )
         found.names[url] = name

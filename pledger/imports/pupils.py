@@ -114,7 +114,9 @@ class PupilChooser:
         """
         grid = self._grid
         main_class = self._main_class()
-        decided = {mention: self._narrow(mention, main_class, needs_notice) for mention in self._found}
+        decided = {
+            mention: self._narrow(mention, main_class, needs_notice=needs_notice) for mention in self._found
+        }
         counts = Counter((decided[mention][0], facts[row]) for row, mention in self._mentions.items())
         sizes = Counter(self._mentions.values())
         several = self._written_differently()
@@ -218,7 +220,7 @@ class PupilChooser:
         return is_confirmed and "" < year < pupil.classes[0][0] and (not level or pupil.was_in(level, year))
 
     def _narrow(
-        self, mention: Mention, main_class: str, needs_notice: bool
+        self, mention: Mention, main_class: str, *, needs_notice: bool
     ) -> tuple[tuple[KnownPupil, ...], str]:
         """Return the pupils that a row may refer to, and the reason to ask the user.
 

@@ -89,7 +89,7 @@ def outcome_of(data: bytes, file: str, encoding: str) -> bytes:
         )
     except MemoryError:
         raise
-    except Exception as error:  # libraries raise errors of any class for damaged input, even AssertionError
+    except Exception as error:  # noqa: BLE001 - on damaged input, libraries raise even AssertionError
         text = Sentence("a damaged or protected file ({problem}): save it again as XLSX", repr(error)[:200])
         return msgspec.json.encode(ReadResult(problem=pack(text)))
 

@@ -33,6 +33,7 @@ def plan_marksheets(
     book: Gradebook,
     classes: Sequence[SchoolClass],
     subjects: Sequence[str],
+    *,
     term: str,
     scale: str,
 ) -> list[Heading]:

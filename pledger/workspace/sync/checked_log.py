@@ -55,11 +55,13 @@ def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) 
     with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
-        return checked_state(source, rosters, target.agency, folder / BOOKMARK_FILE, progress, warn)
+        return checked_state(
+            source, rosters, target.agency, folder / BOOKMARK_FILE, progress=progress, warn=warn
+        )
 
 
 def checked_state(
-    source: Source, rosters: list[Roster], agency: str, path: Path, progress: Progress, warn: Warn
+    source: Source, rosters: list[Roster], agency: str, path: Path, *, progress: Progress, warn: Warn
 ) -> ChainState:
     """Return the state at the end of an agency's log, and bookmark it in ``path``; raise as `read_log`."""
     context = f"{VERSION} {rosters[-1].hash.hex()} {agency} ".encode()

@@ -40,7 +40,9 @@ class Reader:
         rosters = read_checked_rosters(source, self.world.ledger_id)
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(checked_log, "read_log", lambda *asked: whole.append(read_log(*asked)) or whole[0])  # type: ignore[func-returns-value]
-            state = checked_state(source, rosters, agency, self.path, quiet, self.warnings.append)
+            state = checked_state(
+                source, rosters, agency, self.path, progress=quiet, warn=self.warnings.append
+            )
         expected = read_log(source, self.world.ledger_id, rosters, agency, quiet).state
         assert bookmark_of(state) == bookmark_of(expected)
         return bool(whole)
@@ -126,7 +128,7 @@ def test_new_leaves_count_only_under_the_logs_signature(reader: Reader) -> None:
     reader.world.logs["district"] = replace(reader.log, log_key_name="thief")
     source = MemorySource(reader.world.tree())
     with pytest.raises(LedgerError):
-        checked_state(source, [reader.world.roster], "district", reader.path, quiet, print)
+        checked_state(source, [reader.world.roster], "district", reader.path, progress=quiet, warn=print)
     assert reader.path.read_bytes() == before
 
 
