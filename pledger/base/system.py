@@ -82,8 +82,12 @@ _QUOTE = re.compile("(['\u2018-\u201b])")
 """All characters that PowerShell reads as a single quote."""
 _ERROR_NOT_READY = 21
 """The error of the Windows API for a drive with no disk in it."""
-_JOB_EXTENDED_LIMITS, _JOB_LIMIT_PROCESS_MEMORY, _OWN_PROCESS = 9, 0x100, -1
-"""Constants of the Windows API, and the handle that means the calling process."""
+_JOB_EXTENDED_LIMITS = 9
+"""``JobObjectExtendedLimitInformation`` in the Windows API."""
+_JOB_LIMIT_PROCESS_MEMORY = 0x100
+"""``JOB_OBJECT_LIMIT_PROCESS_MEMORY`` in the Windows API."""
+_OWN_PROCESS = -1
+"""The handle that means the calling process on Windows."""
 
 
 class _JobLimits(ctypes.Structure):

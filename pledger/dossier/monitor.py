@@ -41,8 +41,10 @@ Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
 
 NODES_MAX = 5
 """Most agencies whose nodes a round asks, in addition to the invitation's node. They are chosen at random."""
-NODE_BYTES_MAX, NODE_SECONDS_MAX = 256 * 1024 * 1024, 600
-"""Most that a round spends on each of these nodes. They only add what the invitation's node lacks."""
+NODE_BYTES_MAX = 256 * 1024 * 1024
+"""Most that a round reads from each of these nodes. They only add what the invitation's node lacks."""
+NODE_SECONDS_MAX = 600
+"""Longest time that a round spends on each of these nodes."""
 LOCK_FILE = "watch.lock"
 REPORTED_FILE = "reported.json"
 _FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")

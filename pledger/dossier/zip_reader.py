@@ -35,12 +35,13 @@ _U16_MAX = 0xFFFF
 _U32_MAX = 0xFFFFFFFF
 _SHORT_MAX = (_U16_MAX, _U32_MAX, _U32_MAX)
 """Values in the end record which say that the real number stands in the end record of ZIP64."""
-_ZIP64, _SECOND_NAME = 1, 0x7075
-"""Extra fields: sizes beyond 32 bits, and a second name. Some tools use the second name, and no file of a
-tree needs a second name."""
-_STORED, _DEFLATED = 0, 8
-"""Compression methods that every tool supports. LZMA, for example, may need gigabytes of memory for the first
-byte."""
+_ZIP64 = 1
+"""The extra field for sizes beyond 32 bits."""
+_SECOND_NAME = 0x7075
+"""The extra field for a second name. Some tools use that name, and no file of a tree needs it."""
+# The compression methods that every tool supports. LZMA may need gigabytes of memory for the first byte.
+_STORED = 0
+_DEFLATED = 8
 
 
 class Member(NamedTuple):

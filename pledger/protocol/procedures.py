@@ -35,12 +35,14 @@ BRANCHES_LISTED_MAX = 64
 _NAME_BYTES = 32
 NO_SUCH_RANGE = 416
 """HTTP status of a web server whose file has no bytes from the requested offset on."""
-BODIES, BODIES_MISSING = "Pledger-Bodies", "missing"
-"""Header, and its only value, by which a node says that it cannot open the bodies of some private entries.
+BODIES = "Pledger-Bodies"
+"""Header by which a node says that it cannot open the bodies of some private entries.
 
 A receipt has the header if the bodies of the receipt's entry are lost. The answer with cards has the header
 if the bodies of any entry are lost. The author still has the bodies and can send them again.
 """
+BODIES_MISSING = "missing"
+"""The only value of the header `BODIES`."""
 MISSING_LISTED_MAX = 4096
 """Most entries in an answer of `fetch_missing`. The next entries follow when authors have sent the bodies of
 the first entries again."""

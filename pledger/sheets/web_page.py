@@ -171,7 +171,12 @@ def _columns_of_fixed(lines: Sequence[str]) -> Iterator[list[str]]:
             place for place in range(left.start() + 1, right.end()) if place not in used and place > cuts[-1]
         ]
         before = [place for place in free if place <= right.start()]
-        cuts.append(before[-1] if before else free[0] if free else right.start())
+        if before:
+            cuts.append(before[-1])
+        elif free:
+            cuts.append(free[0])
+        else:
+            cuts.append(right.start())
     yield [word[0] for word in words]
     for line in other_lines:
         yield [line[start:end] for start, end in zip(cuts, [*cuts[1:], None], strict=True)]

@@ -159,7 +159,9 @@ class Workbook:
             case "e":
                 shown = stored, "error"
         text, oddity = shown
-        return text, "struck" if is_struck else oddity or ("formula" if "f" in parts else "")
+        if is_struck:
+            return text, "struck"
+        return text, oddity or ("formula" if "f" in parts else "")
 
 
 def _text_of(item: Element) -> Shown:

@@ -21,8 +21,9 @@ from pledger.workspace.store.download_notes import RecordFile
 from pledger.workspace.store.subjects import marks_of, rule_of_marks
 from pledger.workspace.sync.session import Session
 
-MARKS, PASS_FAIL = "subject_result", "pass_fail"
-"""The kind of record, and the only scale whose marks are translated."""
+MARKS = "subject_result"
+PASS_FAIL = "pass_fail"
+"""The only scale whose marks are translated."""
 _LETTERS = [letter + sign for letter in ascii_uppercase for sign in ("*", "+", "", "-")]
 _NUMBER_MAX = 100
 """The marks that are tried on a scale which the record schema defines by a pattern."""

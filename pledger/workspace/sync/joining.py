@@ -103,7 +103,9 @@ def fetch_key_status(
         if standing := client.run(_proven_status(key, node)):
             return standing
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
-    return "revoked" if key in authority.revoked else "granted" if key in authority.grants else "unknown"
+    if key in authority.revoked:
+        return "revoked"
+    return "granted" if key in authority.grants else "unknown"
 
 
 def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]:
@@ -127,7 +129,9 @@ def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]
         return None
     records = map(parse_governance, leaf.entry.bodies)
     kinds = {type(record) for record in records if isinstance(record, Grant | Revoke) and record.key == key}
-    return "revoked" if Revoke in kinds else "granted" if kinds else None
+    if Revoke in kinds:
+        return "revoked"
+    return "granted" if kinds else None
 
 
 def invited_unit(invitation: Invitation, typed: str, *, is_issuer: bool) -> tuple[str, bool]:

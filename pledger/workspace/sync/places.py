@@ -270,7 +270,9 @@ def is_one_history(*pair: Checkpoint) -> Procedure[bool | None]:
     if not answers[0]:
         for branch in (yield from _branches(parse_origin(new.origin))):
             answers.append((yield from _continues(old, new, branch)))
-    return True if True in answers else False if False in answers else None
+    if True in answers:
+        return True
+    return False if False in answers else None
 
 
 def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool | None]:
