@@ -51,28 +51,43 @@ def is_named(name: str, written: str) -> bool:
     """
     name_words = words_of(name)
     text_words = words_of(written)
-    initials = [word for word in text_words if len(word) == 1]
-    if len(name_words) == len(text_words) >= _OWN_WORDS and not initials:
-        return name_words == text_words or sorted(map(_look_of, name_words)) == sorted(
-            map(_look_of, text_words)
-        )
-    if initials:
-        name_words = tuple(word for word in name_words if word not in _PARTICLES)
-        rest_of_name = _without(name_words, [word for word in text_words if len(word) > 1])
-        return (
-            rest_of_name is not None
-            and len(rest_of_name) < len(name_words)
-            and name_words[0] not in rest_of_name
-            and len(initials) <= len(rest_of_name)
-            and all(word.startswith(initial) for word, initial in zip(rest_of_name, initials, strict=False))
-            and _is_patronymic(rest_of_name[len(initials) :])
-        )
+    if any(len(word) == 1 for word in text_words):
+        return _is_named_with_initials(name_words, text_words)
+    if len(name_words) == len(text_words) >= _OWN_WORDS:
+        if name_words == text_words:
+            return True
+        return sorted(map(_look_of, name_words)) == sorted(map(_look_of, text_words))
     shorter, longer = sorted((name_words, text_words), key=len)
-    rest = _without(longer, shorter)
-    if rest is None or not shorter or (len(shorter) < _OWN_WORDS and rest):
+    return _is_equal_but_for_patronymic(shorter, longer)
+
+
+def _is_named_with_initials(name_words: Sequence[str], text_words: Sequence[str]) -> bool:
+    """Return whether a text has the surname in full, and the initials of the other words in order."""
+    name_words = [word for word in name_words if word not in _PARTICLES]
+    initials = [word for word in text_words if len(word) == 1]
+    rest = _without(name_words, [word for word in text_words if len(word) > 1])
+    if rest is None:
         return False
-    before = longer[longer.index(rest[0]) - 1] if rest and rest[0] != longer[0] else ""
-    return not rest or bool(before and _is_patronymic(rest) and not _PATRONYMIC.fullmatch(before))
+    has_surname = len(rest) < len(name_words) and name_words[0] not in rest
+    return (
+        has_surname
+        and len(initials) <= len(rest)
+        and all(word.startswith(initial) for word, initial in zip(rest, initials, strict=False))
+        and _is_patronymic(rest[len(initials) :])
+    )
+
+
+def _is_equal_but_for_patronymic(shorter: Sequence[str], longer: Sequence[str]) -> bool:
+    """Return whether two names have the same words, apart from a patronymic in the longer name."""
+    rest = _without(longer, shorter)
+    if rest is None or not shorter:
+        return False
+    if not rest:
+        return True
+    if len(shorter) < _OWN_WORDS or rest[0] == longer[0]:
+        return False
+    before = longer[longer.index(rest[0]) - 1]
+    return _is_patronymic(rest) and not _PATRONYMIC.fullmatch(before)
 
 
 @erasable_cache(maxsize=32_768)  # all pupils of a large school, and the names of a list

@@ -54,6 +54,10 @@ class Mention(NamedTuple):
         return pupils.by_id.get(self.local_id) or pupils.by_id.get(self.second_number)
 
 
+_Match = tuple[tuple[KnownPupil, ...], str]
+"""The pupils that a row may refer to, and the reason to ask the user ("" if the match is certain)."""
+
+
 def is_mostly_unknown(found: Collection[object]) -> bool:
     """Return whether most children in a list are strangers. ``found`` is false for each stranger."""
     return 2 * sum(map(bool, found)) < len(found)
@@ -79,6 +83,7 @@ class PupilChooser:
         self._mentions = mentions
         self._school = school
         self._form = form
+
         self._found = {
             mention: (pupil,)
             if (pupil := mention.numbered(school.pupils))
@@ -117,46 +122,71 @@ class PupilChooser:
         decided = {
             mention: self._narrow(mention, main_class, needs_notice=needs_notice) for mention in self._found
         }
-        counts = Counter((decided[mention][0], facts[row]) for row, mention in self._mentions.items())
-        sizes = Counter(self._mentions.values())
+        twice = self._listed_twice(decided, facts)
         several = self._written_differently()
+        shared = self._shared_scopes(decided)
+        is_answered = any(name == "pupil" for name, _ in self._form.answers)
+
         chosen = dict[int, str]()
         unsure = dict[str, UnsurePupil]()
-        is_answered = any(name == "pupil" for name, _ in self._form.answers)
-        children = {
-            (self._scopes(one), one.local_id, one.second_number, one.school, decided[one]) for one in decided
-        }
-        reached = Counter(scope for scopes, *_ in children for scope in set(scopes))
         for row, mention in self._mentions.items():
             pupils, why = decided[mention]
-            is_by_id = mention.numbered(self._school.pupils)
-            is_twice = bool(pupils) and not is_by_id and counts[pupils, facts[row]] > 1
-            if not why and (is_twice or pupils[0].local_id in several):
+            if not why and (row in twice or pupils[0].local_id in several):
                 why = Sentence("this name is listed twice: are these two children?")
-            if not why and not is_answered:
+            answer = self._answer_for_row(row, pupils) if is_answered else ""
+            if answer not in ("", LATER):
+                chosen[row] = answer
+            elif not why:
                 chosen[row] = pupils[0].local_id
-                continue
-            name = mention.label
-            abouts = [grid.about_row(row), *self._scopes(mention)]
-            answer = self._answer(abouts) or ("" if pupils else self._form.answer("pupil", *grid.about))
-            if answer not in ("", LATER) or not why:
-                chosen[row] = answer if answer not in ("", LATER) else pupils[0].local_id
-                continue
-            is_one_child = name and not is_twice and reached[abouts[-1]] == 1
-            about = abouts[-1] if sizes[mention] > 1 and is_one_child else abouts[0]
-            if about not in unsure:
-                likely = pupils or tuple(self._school.pupils.near(name))
-                unsure[about] = UnsurePupil(
-                    about=about,
-                    name=name,
-                    file=grid.file,
-                    rows=[],
-                    pupils=likely,
-                    why=why,
-                    is_later=bool(answer),
-                )
-            unsure[about].rows.append(row)
+            else:
+                about = shared[mention] if mention in shared and row not in twice else grid.about_row(row)
+                if about not in unsure:
+                    unsure[about] = UnsurePupil(
+                        about=about,
+                        name=mention.label,
+                        file=grid.file,
+                        rows=[],
+                        pupils=pupils or tuple(self._school.pupils.near(mention.label)),
+                        why=why,
+                        is_later=bool(answer),
+                    )
+                unsure[about].rows.append(row)
         return chosen, list(unsure.values())
+
+    def _listed_twice(self, decided: Mapping[Mention, _Match], facts: Mapping[int, object]) -> set[int]:
+        """Return the rows that match only by name, and have the same pupils and fact as another row."""
+        counts = Counter((decided[mention][0], facts[row]) for row, mention in self._mentions.items())
+        twice = set[int]()
+        for row, mention in self._mentions.items():
+            pupils, _ = decided[mention]
+            if pupils and not mention.numbered(self._school.pupils) and counts[pupils, facts[row]] > 1:
+                twice.add(row)
+        return twice
+
+    def _shared_scopes(self, decided: Mapping[Mention, _Match]) -> dict[Mention, str]:
+        """Return, for a child with several rows, the scope in which a single answer covers them all.
+
+        A child is left out if that answer would also reach another child.
+        """
+        scopes = {mention: self._scopes(mention) for mention in decided}
+        children = {
+            (scopes[mention], mention.local_id, mention.second_number, mention.school, match)
+            for mention, match in decided.items()
+        }
+        reached = Counter(scope for of_child, *_ in children for scope in set(of_child))
+        shared = dict[Mention, str]()
+        for mention, row_count in Counter(self._mentions.values()).items():
+            with_class = scopes[mention][-1]
+            if row_count > 1 and mention.label and reached[with_class] == 1:
+                shared[mention] = with_class
+        return shared
+
+    def _answer_for_row(self, row: int, pupils: Sequence[KnownPupil]) -> str:
+        """Return the user's answer for a row. The table's answer applies only if no ``pupils`` match."""
+        answer = self._answer([self._grid.about_row(row), *self._scopes(self._mentions[row])])
+        if answer or pupils:
+            return answer
+        return self._form.answer("pupil", *self._grid.about)
 
     def _scopes(self, mention: Mention) -> tuple[str, ...]:
         """Return the scopes of answers about all rows with a name, and with a name and a class."""
@@ -219,13 +249,8 @@ class PupilChooser:
         level = level_in(class_name)
         return is_confirmed and "" < year < pupil.classes[0][0] and (not level or pupil.was_in(level, year))
 
-    def _narrow(
-        self, mention: Mention, main_class: str, *, needs_notice: bool
-    ) -> tuple[tuple[KnownPupil, ...], str]:
-        """Return the pupils that a row may refer to, and the reason to ask the user.
-
-        The reason is "" if the match is certain.
-        """
+    def _narrow(self, mention: Mention, main_class: str, *, needs_notice: bool) -> _Match:
+        """Return the pupils that a row may refer to, and the reason to ask the user."""
         pupils = self._found[mention]
         class_name = mention.class_name
         if not pupils:
@@ -238,16 +263,20 @@ class PupilChooser:
             pupils = tuple(pupil for pupil in pupils if loose(pupil.class_name) == main_class) or pupils
         if len(pupils) > 1:
             return pupils, Sentence("this name matches {count} pupils: which one do you mean?", len(pupils))
+        return pupils, self._doubt(mention, pupils[0], needs_notice=needs_notice)
+
+    def _doubt(self, mention: Mention, pupil: KnownPupil, *, needs_notice: bool) -> str:
+        """Return why the user must confirm the only pupil who matches a row, or ""."""
         is_by_name = not mention.numbered(self._school.pupils)
         if is_by_name and self._is_mixed:
-            return pupils, Sentence("most rows do not match the class register: is this your pupil?")
+            return Sentence("most rows do not match the class register: is this your pupil?")
         if is_by_name and mention.second_number and self._has_numbers:
-            return pupils, Sentence("the class register does not have this row's number: is this your pupil?")
+            return Sentence("the class register does not have this row's number: is this your pupil?")
         if is_by_name and mention.lacks_school:
-            return pupils, Sentence("this row names no school: is this your pupil?")
-        if pupils[0].has_left and needs_notice and not _is_from_before_leaving(mention, pupils[0]):
-            return pupils, Sentence("the matching pupil has left the school: do you mean this pupil?")
-        return pupils, ""
+            return Sentence("this row names no school: is this your pupil?")
+        if pupil.has_left and needs_notice and not _is_from_before_leaving(mention, pupil):
+            return Sentence("the matching pupil has left the school: do you mean this pupil?")
+        return ""
 
     def _main_class(self) -> str:
         """Return the class of the recognised pupils if the list covers most of that class, or else ""."""
