@@ -46,6 +46,7 @@ from pledger.workspace.recording.submit import SubmitResult
 from pledger.workspace.store.encrypted import SealedTable
 from pledger.workspace.store.feed_cases import OWN_LISTS, CaseReason, FeedCase, FeedList, row_digest
 from pledger.workspace.store.history import live_in
+from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.session import Session
 
 CORRECTED_ONE_IN = 10
@@ -158,53 +159,57 @@ class _Comparison:
         self._session = session
         self._rows = rows
         self._now_ms = now_ms
-        source = export.name
         self._before = {case.key: case for case in before.cases}
-        entries = session.outbox.entries()
-        sources = {
-            record.hash: label.partition(" ")[0]
-            for stored in entries
-            for record, label in zip(stored.records, stored.labels, strict=True)
-        }
-        others = OWN_LISTS.read(session.store).keys() - {source}  # two sources must not undo each other
-        live = live_in(entries)
-        self._own = {record.hash: record for record in live if sources[record.hash] not in others}
-        self._of_source = [record for name, record in self._own.items() if sources[name] == source]
 
-        drafts = {
-            row_digest(draft.pseudonym, draft.kind, draft.fields): draft._replace(
-                label=f"{source} row {draft.row}"
-            )
-            for draft in rows.drafts
-        }
+        entries = session.outbox.entries()
+        live = live_in(entries)
+        self._own, self._of_source = _own_records(session, export.name, entries, live)
+
+        drafts = _drafts_by_digest(export.name, rows.drafts)
+        last = _LAST_ROWS.get(session.store, export.name) or {}
         self._lasting = [case for case in before.cases if _is_lasting(case) and case.row in drafts]
-        signed = {row_digest(record.pseudonym, record.kind, record.fields) for record in self._own.values()}
-        # A row that returns is asked about too: a person may have changed its record meanwhile.
-        last = _LAST_ROWS.get(session.store, source) or {}
-        known = {digest for digest, is_elsewhere in last.items() if is_elsewhere or digest in signed}
-        known |= {case.row for case in self._lasting}
-        asked = [draft for digest, draft in drafts.items() if digest not in known]
+        asked = self._rows_to_ask_about(drafts, last)
         self._unasked = len(drafts) - len(asked)
 
         self.plan = make_judged_plan(session, asked, skips_erased=True)
-        found = self.plan.verdicts.recorded() if self.plan.verdicts else []
-        elsewhere = {
-            row_digest(record.pseudonym, record.kind, record.fields)
-            for record in found
-            if record.hash not in self._own
-        }
+        elsewhere = self._recorded_elsewhere()
         self.rows = {digest: digest in elsewhere or last.get(digest, False) for digest in drafts}
-        problems = problems_by_row(self.plan)
-        differing = {problem.where for problem in self.plan.problems if problem.correction is not None}
-        due = [*self.plan.drafts, *(draft for draft in asked if draft.where in differing)]
-        self._doubt = period_doubt(session, export, rows.drafts, due, live)
-        self._found = [
-            (draft, self._case_of(draft, problems[draft.where])) for draft in asked if draft.where in problems
-        ]
+        self._doubt = period_doubt(session, export, rows.drafts, self._new_or_differing(asked), live)
+
+        self._found = self._cases_with_problems(asked)
         self._changed = [(draft, case) for draft, case in self._found if case.reason == "held"]
         if self._doubt:
             self._found += [(draft, self._case_of(draft, ())) for draft in self.plan.drafts]
         self._held = [case for _, case in self._found if case.reason == "held"]
+
+    def _rows_to_ask_about(self, drafts: Mapping[bytes, Draft], last: Mapping[bytes, bool]) -> list[Draft]:
+        """Return the rows that the ``last`` run has not settled, and that are no lasting case."""
+        signed = {row_digest(record.pseudonym, record.kind, record.fields) for record in self._own.values()}
+        # A row that returns is asked about too: a person may have changed its record meanwhile.
+        known = {digest for digest, is_elsewhere in last.items() if is_elsewhere or digest in signed}
+        known |= {case.row for case in self._lasting}
+        return [draft for digest, draft in drafts.items() if digest not in known]
+
+    def _recorded_elsewhere(self) -> set[bytes]:
+        """Return the digests of the rows that the ledger has in records other than the feed's own."""
+        found = self.plan.verdicts.recorded() if self.plan.verdicts else []
+        return {
+            row_digest(record.pseudonym, record.kind, record.fields)
+            for record in found
+            if record.hash not in self._own
+        }
+
+    def _new_or_differing(self, asked: Sequence[Draft]) -> list[Draft]:
+        """Return the rows that would add a record, or correct a record."""
+        differing = {problem.where for problem in self.plan.problems if problem.correction is not None}
+        return [*self.plan.drafts, *(draft for draft in asked if draft.where in differing)]
+
+    def _cases_with_problems(self, asked: Sequence[Draft]) -> list[tuple[Draft, FeedCase]]:
+        """Return each row that has a problem, with its case."""
+        problems = problems_by_row(self.plan)
+        return [
+            (draft, self._case_of(draft, problems[draft.where])) for draft in asked if draft.where in problems
+        ]
 
     def unconfirmed(self, confirmed: int | None) -> list[FeedCase]:
         """Return the held rows that nobody has confirmed, in the office or by their count ``confirmed``."""
@@ -298,6 +303,30 @@ class _Comparison:
                 and tags.fact_of(record) not in facts
             ):
                 yield FeedCase(reason="missing", pseudonym=record.pseudonym, record=record.hash)
+
+
+def _own_records(
+    session: Session, source: str, entries: Sequence[OutboxEntry], live: Sequence[Record]
+) -> tuple[dict[bytes, Record], list[Record]]:
+    """Return the ``live`` records that a source may correct, by hash, and the records that came from it."""
+    sources = {
+        record.hash: label.partition(" ")[0]
+        for stored in entries
+        for record, label in zip(stored.records, stored.labels, strict=True)
+    }
+    others = OWN_LISTS.read(session.store).keys() - {source}  # two sources must not undo each other
+    own = {record.hash: record for record in live if sources[record.hash] not in others}
+    of_source = [record for record in own.values() if sources[record.hash] == source]
+    return own, of_source
+
+
+def _drafts_by_digest(source: str, drafts: Sequence[Draft]) -> dict[bytes, Draft]:
+    """Return the drafts by their `row_digest`, each labelled with its source and row."""
+    by_digest = dict[bytes, Draft]()
+    for draft in drafts:
+        digest = row_digest(draft.pseudonym, draft.kind, draft.fields)
+        by_digest[digest] = draft._replace(label=f"{source} row {draft.row}")
+    return by_digest
 
 
 def _is_lasting(case: FeedCase) -> bool:

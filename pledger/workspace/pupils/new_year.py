@@ -189,23 +189,12 @@ def refresh_draft(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
     """Update the new year's plan: drop finished changes, and propose one for each pupil who has none."""
     here = [pupil for pupil in pupils if pupil.is_here]
     steps = {pupil.pseudonym: draft.steps[pupil.pseudonym] for pupil in here if _has_open_step(draft, pupil)}
-    by_class = dict[tuple[str, str], list[Step]]()
+    by_class = _steps_by_class(draft, here, steps)
+    top = _top_level(draft, pupils)
     for pupil in here:
-        if pupil.pseudonym in steps and not (draft.has_begun(pupil) or draft.is_admitted_for(pupil)):
-            by_class.setdefault((pupil.class_name, pupil.level), []).append(steps[pupil.pseudonym])
-    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
-    top = max((pupil.level_number for pupil in of_old_year), default=0)
-    for pupil in here:
-        if pupil.pseudonym in steps or draft.has_begun(pupil):
-            continue
-        if draft.is_admitted_for(pupil):
-            steps[pupil.pseudonym] = step_into(pupil.class_name, pupil.level)
-        elif (pupil.class_name, pupil.level) in by_class:
-            steps[pupil.pseudonym] = usual_step(by_class[pupil.class_name, pupil.level])
-        elif pupil.level_number == top and top in _FINAL_LEVELS:
-            steps[pupil.pseudonym] = Step(exit_type="completed")
-        else:
-            steps[pupil.pseudonym] = step_up(pupil)
+        if pupil.pseudonym not in steps and not draft.has_begun(pupil):
+            of_classmates = by_class.get((pupil.class_name, pupil.level), [])
+            steps[pupil.pseudonym] = _proposed_step(draft, pupil, of_classmates, top)
     overtaken = [pupil.pseudonym for pupil in here if _is_overtaken(draft, pupil, steps.get(pupil.pseudonym))]
     return replace(
         draft,
@@ -214,6 +203,34 @@ def refresh_draft(draft: YearDraft, pupils: Sequence[Pupil]) -> YearDraft:
         newcomers=_still_expected(draft.newcomers, [pupil for pupil in here if draft.is_admitted_for(pupil)]),
         overtaken=tuple(dict.fromkeys([*draft.overtaken, *overtaken])),
     )
+
+
+def _steps_by_class(
+    draft: YearDraft, here: Sequence[Pupil], steps: Mapping[bytes, Step]
+) -> dict[tuple[str, str], list[Step]]:
+    """Group the ``steps`` of the pupils who are still in the old year by class and level."""
+    by_class = dict[tuple[str, str], list[Step]]()
+    for pupil in here:
+        if pupil.pseudonym in steps and not (draft.has_begun(pupil) or draft.is_admitted_for(pupil)):
+            by_class.setdefault((pupil.class_name, pupil.level), []).append(steps[pupil.pseudonym])
+    return by_class
+
+
+def _top_level(draft: YearDraft, pupils: Sequence[Pupil]) -> int:
+    """Return the school's highest level, counting the pupils who left at the end of the old year."""
+    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
+    return max((pupil.level_number for pupil in of_old_year), default=0)
+
+
+def _proposed_step(draft: YearDraft, pupil: Pupil, of_classmates: Sequence[Step], top: int) -> Step:
+    """Return the likely step for a pupil who has none. ``top`` is the school's highest level."""
+    if draft.is_admitted_for(pupil):
+        return step_into(pupil.class_name, pupil.level)
+    if of_classmates:
+        return usual_step(of_classmates)
+    if pupil.level_number == top and top in _FINAL_LEVELS:
+        return Step(exit_type="completed")
+    return step_up(pupil)
 
 
 def _has_open_step(draft: YearDraft, pupil: Pupil) -> bool:

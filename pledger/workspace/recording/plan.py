@@ -181,34 +181,32 @@ def make_plan(
     verdicts = None
     if drafts and not offline and (dry_run or flush_outbox(session)):
         verdicts = fetch_verdicts(session, drafts, records)
+
     new_drafts = drafts
+    at_node = list[tuple[Draft, CellProblem]]()
     clashes = list[CellProblem]()
     waiting = 0
     if verdicts:
         new_drafts, records = verdicts.acceptable()
+        at_node = list(verdicts.findings())
     elif not again:
         new_drafts, clashes = _not_waiting(session, drafts)
         records = LazyRecords(new_drafts, os.urandom)
         waiting = len(drafts) - len(new_drafts) - len(clashes)
-    at_node = list(verdicts.findings()) if verdicts else []
-    named = {draft.where for draft, problem in at_node if problem.code == FACT_WITHDRAWN}
-    here = [
-        *review_drafts(session, [*new_drafts, *(draft for draft, _ in at_node)]),
-        *(finding for finding in _withdrawn_here(session, new_drafts) if finding[0].where not in named),
-    ]
+
+    here = _findings_here(session, new_drafts, at_node)
     doubts = [problem for draft, problem in (*here, *at_node) if is_confirmed(problem.code, draft, confirmed)]
     skipped = [problem for _, problem in at_node if skips_erased and problem.code == ERASED]
     harmless = {*doubts, *skipped}
-    wrong = [problem for _, problem in (*here, *at_node) if problem not in harmless]
-    if rows := {problem.where for problem in wrong}:
-        kept = [pair for pair in zip(new_drafts, records, strict=True) if pair[0].where not in rows]
-        new_drafts = [draft for draft, _ in kept]
-        records = [record for _, record in kept]
+    wrong_here = _problems_except(here, harmless)
+    wrong = wrong_here + _problems_except(at_node, harmless)
+    if wrong:
+        new_drafts, records = _without_rows(new_drafts, records, wrong)
     return ListPlan(
         drafts=new_drafts,
         records=records,
         problems=_ordered([*problems, *clashes, *wrong]),
-        own=_ordered([*problems, *clashes, *(problem for _, problem in here if problem not in harmless)]),
+        own=_ordered([*problems, *clashes, *wrong_here]),
         doubts=_ordered(doubts),
         skipped=tuple(skipped),
         verdicts=verdicts,
@@ -232,6 +230,32 @@ def make_judged_plan(
     if drafts and plan.verdicts is None:
         raise Unreachable("the node could not be asked which records already exist, so nothing was signed")
     return plan
+
+
+def _findings_here(
+    session: Session, new_drafts: Sequence[Draft], at_node: Sequence[tuple[Draft, CellProblem]]
+) -> list[tuple[Draft, CellProblem]]:
+    """Return the problems that this computer finds, except for withdrawals that the node has reported."""
+    named = {draft.where for draft, problem in at_node if problem.code == FACT_WITHDRAWN}
+    return [
+        *review_drafts(session, [*new_drafts, *(draft for draft, _ in at_node)]),
+        *(finding for finding in _withdrawn_here(session, new_drafts) if finding[0].where not in named),
+    ]
+
+
+def _problems_except(
+    findings: Iterable[tuple[Draft, CellProblem]], harmless: Collection[CellProblem]
+) -> list[CellProblem]:
+    return [problem for _, problem in findings if problem not in harmless]
+
+
+def _without_rows(
+    drafts: Sequence[Draft], records: Sequence[Record], wrong: Iterable[CellProblem]
+) -> tuple[list[Draft], list[Record]]:
+    """Return the drafts and their records, without the rows that have a problem in ``wrong``."""
+    rows = {problem.where for problem in wrong}
+    kept = [(draft, record) for draft, record in zip(drafts, records, strict=True) if draft.where not in rows]
+    return [draft for draft, _ in kept], [record for _, record in kept]
 
 
 def _ordered(problems: Iterable[CellProblem]) -> tuple[CellProblem, ...]:

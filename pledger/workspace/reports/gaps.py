@@ -6,7 +6,7 @@ recorded, so nothing may say "none" without asking `find_gaps`. The node is not 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 
@@ -76,30 +76,46 @@ def find_gaps(
     named only for the kinds that the key may read, and a former school only in a list about one pupil.
     """
     kinds = [kind for kind in kinds if kind in view.record_schema.kinds]
-    readable = [kind for kind in kinds if view.may_read(kind)]
-    own_only = [kind for kind in kinds if view.reads_only_own(kind)]
-    held = [kind for kind in kinds if kind in readable or kind in own_only]
-    settings = view.workspace.settings
-    guests = [
-        pupil for pupil in pupils if settings.is_issuer and not is_kept_by(pupil.pseudonym, settings.unit)
-    ]
-    kept = [pupil for pupil in pupils if not settings.is_issuer or is_kept_by(pupil.pseudonym, settings.unit)]
-    requested, unproven = view.hidden_kinds(pupils, year)
-    only = kept[0] if len(pupils) == 1 and kept else None
-    found = {
-        Reason.NO_RIGHTS: [kind for kind in kinds if kind not in held],
-        Reason.ONLY_OWN: own_only,
-        Reason.ONLY_ISSUERS: readable if guests else [],
-        Reason.NOT_HERE: readable if not is_from_node and _are_records_missing(view, kept) else [],
-        Reason.FAMILY_REQUEST: [kind for kind in held if kind in requested],
-        Reason.UNPROVEN: [kind for kind in held if kind in unproven],
-        Reason.FORMER_SCHOOL: held if only and _came_from_another_school(view, only, year) else [],
-        Reason.EARLIER_STAY: held if only and _was_here_before(view, only, year) else [],
-    }
-    gaps = [Gap(reason, tuple(its_kinds)) for reason, its_kinds in found.items() if its_kinds]
+    found = _affected_kinds(view, pupils, kinds, year, is_from_node=is_from_node)
+    gaps = [Gap(reason, tuple(affected)) for reason, affected in found if affected]
     if is_empty and not lacks_own_records(gaps):
         return [Gap(Reason.NONE_RECORDED, tuple(kinds), is_of_period=bool(year)), *gaps]
     return gaps
+
+
+def _affected_kinds(
+    view: WorkspaceView, pupils: Collection[Pupil], kinds: list[str], year: str, *, is_from_node: bool
+) -> Iterator[tuple[Reason, list[str]]]:
+    """Yield the possible reasons in the order in which they are shown, each with the kinds it affects."""
+    readable = list(filter(view.may_read, kinds))
+    own_only = list(filter(view.reads_only_own, kinds))
+    held = _among(kinds, {*readable, *own_only})
+    yield Reason.NO_RIGHTS, [kind for kind in kinds if kind not in held]
+    yield Reason.ONLY_OWN, own_only
+
+    settings = view.workspace.settings
+    kept = [pupil for pupil in pupils if not settings.is_issuer or is_kept_by(pupil.pseudonym, settings.unit)]
+    has_guests = len(kept) < len(pupils)
+    if has_guests:
+        yield Reason.ONLY_ISSUERS, readable
+    if not is_from_node and _are_records_missing(view, kept):
+        yield Reason.NOT_HERE, readable
+
+    requested, unproven = view.hidden_kinds(pupils, year)
+    yield Reason.FAMILY_REQUEST, _among(held, requested)
+    yield Reason.UNPROVEN, _among(held, unproven)
+
+    if len(pupils) == 1 and not has_guests:
+        [pupil] = pupils
+        if _came_from_another_school(view, pupil, year):
+            yield Reason.FORMER_SCHOOL, held
+        if _was_here_before(view, pupil, year):
+            yield Reason.EARLIER_STAY, held
+
+
+def _among(kinds: Iterable[str], wanted: Collection[str]) -> list[str]:
+    """Return the ``kinds`` that are ``wanted``, keeping their order."""
+    return [kind for kind in kinds if kind in wanted]
 
 
 def lacks_own_records(gaps: Iterable[Gap]) -> bool:
