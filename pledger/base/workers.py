@@ -13,15 +13,16 @@ installed.
 from __future__ import annotations
 
 import multiprocessing
-from collections.abc import Iterator, Sequence
-from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor, wait
+from contextlib import contextmanager
 from functools import cache, partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING
 
 from ledger import crypto
 from ledger.errors import MissingData
+from ledger.sentence import Sentence
 from ledger.verify.fast_path import (
     Judge,
     JudgeAhead,
@@ -35,6 +36,8 @@ from pledger.base.version import VERSION
 
 CHUNK = 32
 """Signatures that a thread checks at a time. They take 2 ms, far more than passing them to the thread."""
+POLL_S = 1
+"""Seconds between two checks of the connection to a cluster, while a result is awaited."""
 
 
 @cache
@@ -66,10 +69,10 @@ def _process_pool() -> Executor:
 
 
 @contextmanager
-def judging_ahead() -> Iterator[JudgeAhead]:
+def judging_ahead(warn: Callable[[str], None]) -> Iterator[JudgeAhead]:
     """Yield a function that checks bundles of leaves in the background, on all cores.
 
-    Its processes start with the first bundle and end with the block.
+    Its processes start with the first bundle and end with the block. See `judging_by` for ``warn``.
 
     Enter the context before any thread is started, because the processes are forks of this process.
     """
@@ -77,21 +80,41 @@ def judging_ahead() -> Iterator[JudgeAhead]:
         yield judge_later
         return
     with _process_pool() as pool:
-        yield judging_by(pool)
+        yield judging_by(pool, warn)
 
 
-def judging_by(executor: Executor, task_bundles: int = 1) -> JudgeAhead:
+def judging_by(
+    executor: Executor,
+    warn: Callable[[str], None],
+    task_bundles: int = 1,
+    check_connection: Callable[[], None] = lambda: None,
+) -> JudgeAhead:
     """Return a function that checks bundles of leaves on ``executor``, ``task_bundles`` in each task.
 
     If a process was killed or the cluster is gone, the result is None, and the full check decides.
+    ``warn`` gets a sentence about the first such failure. ``check_connection`` raises if no result can come.
     """
-    task = _Task(executor)
+    has_warned = False
+
+    def report(error: Exception) -> None:
+        """Tell the user about the first failure. A lost cluster fails again for every bundle."""
+        nonlocal has_warned
+        if not has_warned:
+            has_warned = True
+            text = Sentence(
+                "The worker processes or the Dask cluster failed ({error}), so this command does their "
+                "work itself. That takes longer, but the verdict is the same.",
+                type(error).__name__,
+            )
+            warn(text)
+
+    task = _Task(executor, check_connection, report)
 
     def judge_ahead(bundle: bytes, width: int) -> Judge:
         """Add a bundle to the next task; return a function that waits for the result."""
         nonlocal task
         if not task.unsent:
-            task = _Task(executor)
+            task = _Task(executor, check_connection, report)
         judge = partial(task.result, len(task.unsent))
         task.unsent.append((bundle, width))
         if len(task.unsent) == task_bundles:
@@ -104,23 +127,37 @@ def judging_by(executor: Executor, task_bundles: int = 1) -> JudgeAhead:
 class _Task:
     """Bundles that go to a worker together."""
 
-    def __init__(self, executor: Executor) -> None:
+    def __init__(
+        self, executor: Executor, check_connection: Callable[[], None], report: Callable[[Exception], None]
+    ) -> None:
         self._executor = executor
+        self._check_connection = check_connection
+        self._report = report
         self._future: Future[list[PlainLeaves | None]] | None = None
         self.unsent: list[tuple[bytes, int]] = []
 
     def send(self) -> None:
-        with suppress(Exception):  # any error: each executor has its own classes
+        try:
+            self._check_connection()
             self._future = self._executor.submit(_judge_bundles, self.unsent)
+        except Exception as error:  # noqa: BLE001 - each executor raises its own classes
+            self._report(error)
         self.unsent = []
 
     def result(self, index: int) -> PlainLeaves | None:
-        """Wait for the result of a bundle; return None after any error."""
+        """Wait for the result of a bundle; report any error, and return None then."""
         if self.unsent:  # the log has ended, or its bundles are so large that few are read ahead
             self.send()
-        with suppress(Exception):
-            return self._future.result()[index] if self._future else None
-        return None
+        if self._future is None:
+            return None
+        try:
+            while not self._future.done():
+                self._check_connection()
+                wait([self._future], POLL_S)
+            return self._future.result()[index]
+        except Exception as error:  # noqa: BLE001 - each executor raises its own classes
+            self._report(error)
+            return None
 
 
 def _judge_bundles(bundles: Sequence[tuple[bytes, int]]) -> list[PlainLeaves | None]:
@@ -138,11 +175,11 @@ TASK_BUNDLES = 8
 
 
 @contextmanager
-def judging_on(address: str) -> Iterator[JudgeAhead]:
+def judging_on(address: str, warn: Callable[[str], None]) -> Iterator[JudgeAhead]:
     """Yield a function that checks bundles of leaves on the Dask cluster at ``address``.
 
     Raises `MissingData` if Dask is not installed, if no scheduler or worker answers, or if a worker
-    lacks this version of the program.
+    lacks this version of the program. See `judging_by` for ``warn``.
     """
     try:
         from distributed import Client  # takes half a second, and few auditors have Dask
@@ -158,7 +195,15 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
         ) from None
     with client:
         _check_workers(client, address)
-        yield judging_by(client.get_executor(pure=False, retries=RETRIES), TASK_BUNDLES)
+        executor = client.get_executor(pure=False, retries=RETRIES)
+        yield judging_by(executor, warn, TASK_BUNDLES, partial(_check_scheduler, client))
+
+
+def _check_scheduler(client: Client) -> None:
+    """Raise `ConnectionError` if the scheduler is gone. Dask may accept tasks then, and never finish them."""
+    connection = client.scheduler_comm
+    if connection is None or connection.closed():
+        raise ConnectionError
 
 
 def _check_workers(client: Client, address: str) -> None:

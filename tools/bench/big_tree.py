@@ -8,6 +8,7 @@ from __future__ import annotations
 import multiprocessing
 import os
 import sys
+import warnings
 from collections.abc import Iterator
 from itertools import chain
 from pathlib import Path
@@ -109,7 +110,7 @@ def _put(path: Path, data: bytes) -> None:
 def main(folder: str) -> None:
     """Verify as ``pledger verify`` does. Workers count with the memory that they do not share."""
     workers = 0.0
-    with judging_ahead() as judge_ahead:
+    with judging_ahead(warnings.warn) as judge_ahead:
         report = verify(
             DirectorySource(Path(folder)),
             ledger_id(),

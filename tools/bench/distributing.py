@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
+import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
 from functools import partial
@@ -43,7 +44,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         with Client(address) as client:
             client.wait_for_workers(1, timeout=DEADLINE_S)
         pids = {"worker": worker, "auditor": os.getpid(), "scheduler": scheduler}
-        with judging_on(address) as judge_ahead:
+        with judging_on(address, warnings.warn) as judge_ahead:
             rounds = SharedRounds(partial(_verify, scratch, judge_ahead, pids))
             for name in pids:
                 yield Measurement(

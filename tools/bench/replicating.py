@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 import time
+import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -102,7 +103,7 @@ def copied_size(client: HttpClient, owner: Agency) -> int:
 def _verify(path: Path, ledger_id: bytes) -> float:
     """Return the entries a second at which a dossier is verified."""
     start = time.perf_counter()
-    with judging_ahead() as judge_ahead:
+    with judging_ahead(warnings.warn) as judge_ahead:
         report = verify(ZipSource(path), ledger_id, check_signatures=verify_many, judge_ahead=judge_ahead)
     found = {problem["code"] for problem in report.value()["problems"]}
     assert found <= {"log.missing"}, found  # the other agency's log is not in the file

@@ -50,7 +50,7 @@ def verify_ledger(
 
     Signatures are checked on all cores of this machine, or on the Dask cluster at the address ``dask``.
     """
-    judging = judging_ahead() if dask is None else judging_on(dask)
+    judging = judging_ahead(output.remark) if dask is None else judging_on(dask, output.remark)
     with judging as judge_ahead, output.progress() as step, ExitStack() as stack:  # forks before threads
         old = None
         if requirements.since is not None:

@@ -126,7 +126,7 @@ def test_the_report_does_not_rest_on_who_judges(monkeypatch: pytest.MonkeyPatch)
         {path: data for path, data in files.items() if path != name},
         files | {name: encode_bundle([*raws[:5], raws[4], *raws[6:]])},
     ]
-    with judging_ahead() as ahead:
+    with judging_ahead(pytest.fail) as ahead:
         reports = [verify(MemorySource(tree), log.world.ledger_id, judge_ahead=ahead) for tree in others]
     assert [verify(MemorySource(tree), log.world.ledger_id) for tree in others] == reports
     assert [report.verdict for report in reports] == ["verified", "failed", "failed", "incomplete", "failed"]

@@ -65,10 +65,27 @@ def test_a_cluster_gets_several_bundles_in_a_task() -> None:
     """The last task is not full, and is sent when its result is needed."""
     raws = plain_log(20).leaves[OPENED:]
     with LocalCluster(n_workers=1, processes=False, dashboard_address=None) as cluster:
-        with judging_on(cluster.scheduler_address) as judge_ahead:
+        with judging_on(cluster.scheduler_address, pytest.fail) as judge_ahead:
             judges = [judge_ahead(encode_bundle([raw]), 1) for raw in raws]
             assert [judge() for judge in judges] == [judge_plain_leaves([raw]) for raw in raws]
         assert cluster.workers[0].state.executed_count == 3
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+def test_a_lost_cluster_is_reported_once() -> None:
+    """Otherwise the auditor would wait without knowing why, perhaps for ever."""
+    raws = plain_log(20).leaves[OPENED:]
+    warnings = list[str]()
+    with (
+        LocalCluster(n_workers=1, processes=False, dashboard_address=None) as cluster,
+        judging_on(cluster.scheduler_address, warnings.append) as judge_ahead,
+    ):
+        cluster.close()
+        judges = [judge_ahead(encode_bundle([raw]), 1) for raw in raws]
+        assert [judge() for judge in judges] == [None] * len(raws)
+    [warning] = warnings
+    assert "Dask cluster failed" in warning
 
 
 def test_the_help_says_whose_cluster_it_must_be() -> None:
@@ -79,7 +96,10 @@ def test_the_help_says_whose_cluster_it_must_be() -> None:
 
 def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pledger.base.workers.CONNECT_TIMEOUT_S", 0.2)
-    with pytest.raises(LedgerError, match="no Dask scheduler answers"), judging_on("tcp://127.0.0.1:1"):
+    with (
+        pytest.raises(LedgerError, match="no Dask scheduler answers"),
+        judging_on("tcp://127.0.0.1:1", pytest.fail),
+    ):
         pass
 
 
@@ -88,10 +108,16 @@ def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None
 def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     """A worker without pledger, or with another version, would fail with its first bundle."""
     with LocalCluster(n_workers=0, dashboard_address=None) as cluster:
-        with pytest.raises(LedgerError, match="has no workers"), judging_on(cluster.scheduler_address):
+        with (
+            pytest.raises(LedgerError, match="has no workers"),
+            judging_on(cluster.scheduler_address, pytest.fail),
+        ):
             pass
         cluster.scale(1)
         cluster.wait_for_workers(1)
         monkeypatch.setattr("pledger.base.workers.VERSION", "0.0.1")
-        with pytest.raises(LedgerError, match="does not have pledger"), judging_on(cluster.scheduler_address):
+        with (
+            pytest.raises(LedgerError, match="does not have pledger"),
+            judging_on(cluster.scheduler_address, pytest.fail),
+        ):
             pass

@@ -29,19 +29,22 @@ def test_where_no_process_forks_threads_judge_bundles(monkeypatch: pytest.Monkey
     """On Windows a new process would have to load the whole program first."""
     monkeypatch.setattr(multiprocessing, "get_all_start_methods", lambda: ["spawn"])
     monkeypatch.setattr(workers, "CORES", 2)
-    with workers.judging_ahead() as judge_ahead:
+    with workers.judging_ahead(pytest.fail) as judge_ahead:
         judges = [judge_ahead(encode_bundle(raws), len(raws)) for raws in (RAWS, RAWS[3:])]
         assert not multiprocessing.active_children()
         assert [judge() for judge in judges] == [judge_plain_leaves(RAWS), judge_plain_leaves(RAWS[3:])]
 
 
 def test_a_killed_process_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A bundle without an answer goes to the full check."""
+    """A bundle without an answer goes to the full check, and the user is told once."""
     monkeypatch.setattr(workers, "judge_bundle", _die)
     monkeypatch.setattr(workers, "CORES", 2)
-    with workers.judging_ahead() as judge_ahead:
+    warnings = list[str]()
+    with workers.judging_ahead(warnings.append) as judge_ahead:
         judges = [judge_ahead(encode_bundle(RAWS), len(RAWS)) for _ in range(3)]
         assert [judge() for judge in judges] == [None] * 3
+    [warning] = warnings
+    assert "BrokenProcessPool" in warning
 
 
 def test_large_tasks_do_not_make_the_verifier_read_further_ahead() -> None:
@@ -54,7 +57,9 @@ def test_large_tasks_do_not_make_the_verifier_read_further_ahead() -> None:
         return huge
 
     with ThreadPoolExecutor(1) as pool:
-        judged = bundles_ahead(20 * TILE_WIDTH, peek, workers.judging_by(pool, workers.TASK_BUNDLES))
+        judged = bundles_ahead(
+            20 * TILE_WIDTH, peek, workers.judging_by(pool, pytest.fail, workers.TASK_BUNDLES)
+        )
         assert max(len(read) - tile.index for tile, _ in judged) == 3
 
 
