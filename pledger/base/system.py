@@ -83,9 +83,9 @@ _QUOTE = re.compile("(['\u2018-\u201b])")
 _ERROR_NOT_READY = 21
 """The error of the Windows API for a drive with no disk in it."""
 _JOB_EXTENDED_LIMITS = 9
-"""``JobObjectExtendedLimitInformation`` in the Windows API."""
+"""The class of information with the extended limits of a job, in the Windows API."""
 _JOB_LIMIT_PROCESS_MEMORY = 0x100
-"""``JOB_OBJECT_LIMIT_PROCESS_MEMORY`` in the Windows API."""
+"""The flag that limits the memory of each process in a job, in the Windows API."""
 _OWN_PROCESS = -1
 """The handle that means the calling process on Windows."""
 
