@@ -82,8 +82,12 @@ _QUOTE = re.compile("(['\u2018-\u201b])")
 """All characters that PowerShell reads as a single quote."""
 _ERROR_NOT_READY = 21
 """The error of the Windows API for a drive with no disk in it."""
-_JOB_EXTENDED_LIMITS, _JOB_LIMIT_PROCESS_MEMORY, _OWN_PROCESS = 9, 0x100, -1
-"""Constants of the Windows API, and the handle that means the calling process."""
+_JOB_EXTENDED_LIMITS = 9
+"""The class of information with the extended limits of a job, in the Windows API."""
+_JOB_LIMIT_PROCESS_MEMORY = 0x100
+"""The flag that limits the memory of each process in a job, in the Windows API."""
+_OWN_PROCESS = -1
+"""The handle that means the calling process on Windows."""
 
 
 class _JobLimits(ctypes.Structure):
@@ -162,8 +166,9 @@ def sync_folder(folder: Path) -> None:
 
 
 def forget_cached(stream: BinaryIO) -> None:
-    """Drop a synced file from the system's cache, where possible, so that the next reads come from
-    the disk.
+    """Drop a synced file from the system's cache, where possible.
+
+    The next reads then come from the disk.
     """
     if sys.platform == "linux":
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -265,8 +270,9 @@ def as_caller() -> Iterator[None]:
 
 
 def give_up_root() -> None:
-    """Drop root permanently inside `as_owner`, so that an attacker who takes over this process cannot regain
-    it.
+    """Drop root permanently inside `as_owner`.
+
+    An attacker who takes over this process then cannot become root again.
     """
     if sys.platform == "linux":
         os.setresuid(*[os.geteuid()] * 3)
@@ -364,9 +370,7 @@ def unmounted_above(path: Path) -> Path | None:
 
 
 def cloud_folder_of(path: Path) -> Path | None:
-    """Return the folder at or above ``path`` that a known cloud service synchronises; None if
-    there is none.
-    """
+    """Return the folder at or above ``path`` that a known cloud service synchronises, or None."""
     named = {Path(os.environ[name]).resolve() for name in _CLOUD_VARIABLES if os.environ.get(name)}
     above = (path.resolve(), *path.resolve().parents)
     return next((folder for folder in above if folder in named or _CLOUD.fullmatch(folder.name)), None)

@@ -41,8 +41,10 @@ Connect: TypeAlias = Callable[[str], AbstractContextManager[Source]]
 
 NODES_MAX = 5
 """Most agencies whose nodes a round asks, in addition to the invitation's node. They are chosen at random."""
-NODE_BYTES_MAX, NODE_SECONDS_MAX = 256 * 1024 * 1024, 600
-"""Most that a round spends on each of these nodes. They only add what the invitation's node lacks."""
+NODE_BYTES_MAX = 256 * 1024 * 1024
+"""Most that a round reads from each of these nodes. They only add what the invitation's node lacks."""
+NODE_SECONDS_MAX = 600
+"""Longest time that a round spends on each of these nodes."""
 LOCK_FILE = "watch.lock"
 REPORTED_FILE = "reported.json"
 _FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
@@ -204,9 +206,7 @@ class Monitor:
         return rosters, self._copy.verify(rosters, known, found.offers)
 
     def _ask(self, urls: Sequence[str], found: Round, agency: str | None = None) -> None:
-        """Download a node's files from the first of its addresses that answers, unless this round has done
-        so.
-        """
+        """Download a node's files from the first of its addresses that answers, once in a round."""
         for url in urls:
             if url not in found.asked:
                 try:
@@ -235,7 +235,7 @@ class Monitor:
                 branches,
                 str(self._copy.path),
                 self._progress,
-                check_rosters,
+                check_rosters=check_rosters,
                 offers=found.offers,
             )
         found.names[url] = name
@@ -282,8 +282,9 @@ class Monitor:
     def _stalled_logs(
         self, verified: Verified, roster: Roster, found: Round, hour: int
     ) -> Iterator[Observation]:
-        """Yield a finding for each log that is shorter on all nodes than in the copy, or has no
-        recent entry.
+        """Yield a finding for each log that has stalled.
+
+        Such a log is shorter on all nodes than in the copy, or has no recent entry.
         """
         for agency, log in verified.logs.items():
             if agency not in roster.agencies:

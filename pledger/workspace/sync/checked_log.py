@@ -48,17 +48,20 @@ Warn = Callable[[str], None]
 
 
 def state_at_node(target: Target, folder: Path, progress: Progress, warn: Warn) -> ChainState:
-    """Check the agency's log on its node with `checked_state`, keeping the bookmark in ``folder``; return the
-    state.
+    """Check the agency's log on its node with `checked_state`, and return the log's state.
+
+    The bookmark is kept in ``folder``.
     """
     with HttpClient(target.url, node=target.node) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)
-        return checked_state(source, rosters, target.agency, folder / BOOKMARK_FILE, progress, warn)
+        return checked_state(
+            source, rosters, target.agency, folder / BOOKMARK_FILE, progress=progress, warn=warn
+        )
 
 
 def checked_state(
-    source: Source, rosters: list[Roster], agency: str, path: Path, progress: Progress, warn: Warn
+    source: Source, rosters: list[Roster], agency: str, path: Path, *, progress: Progress, warn: Warn
 ) -> ChainState:
     """Return the state at the end of an agency's log, and bookmark it in ``path``; raise as `read_log`."""
     context = f"{VERSION} {rosters[-1].hash.hex()} {agency} ".encode()
@@ -109,8 +112,9 @@ def _read_bookmark(path: Path, context: bytes) -> Bookmark | None:
 def _check_new_leaves(
     source: Source, state: ChainState, rosters: Sequence[Roster], progress: Progress
 ) -> ChainState | None:
-    """Check only the leaves after ``state``, and return the new state; None if the whole log must
-    be checked.
+    """Check only the leaves after ``state``, and return the new state.
+
+    Return None if the whole log must be checked.
     """
     origin = state.origin
     card = state.authority.card

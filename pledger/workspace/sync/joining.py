@@ -61,8 +61,9 @@ KeyStatus = Literal["unknown", "granted", "revoked"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
-    """A node's rosters and cards, verified against an invitation: all that a workspace needs to connect to
-    it.
+    """A node's rosters and cards, verified against an invitation.
+
+    A workspace needs nothing else to connect to the node.
     """
 
     source: Source
@@ -102,14 +103,16 @@ def fetch_key_status(
         if standing := client.run(_proven_status(key, node)):
             return standing
     authority = state_at_node(node.target, workspace.home, progress, warn).authority
-    return "revoked" if key in authority.revoked else "granted" if key in authority.grants else "unknown"
+    if key in authority.revoked:
+        return "revoked"
+    return "granted" if key in authority.grants else "unknown"
 
 
 def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]:
-    """Return a key's status from the receipt of its last grant or revocation; None unless a current registrar
-    signed that.
+    """Return a key's status from the receipt of its last grant or revocation.
 
-    Only "unknown" is accepted from the node without proof, because it gives no rights.
+    Return None unless a current registrar signed that entry. Only "unknown" is accepted from the node without
+    proof, because it gives no rights.
     """
     try:
         receipt = yield from fetch_key_receipt(key)
@@ -126,7 +129,9 @@ def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]
         return None
     records = map(parse_governance, leaf.entry.bodies)
     kinds = {type(record) for record in records if isinstance(record, Grant | Revoke) and record.key == key}
-    return "revoked" if Revoke in kinds else "granted" if kinds else None
+    if Revoke in kinds:
+        return "revoked"
+    return "granted" if kinds else None
 
 
 def invited_unit(invitation: Invitation, typed: str, *, is_issuer: bool) -> tuple[str, bool]:

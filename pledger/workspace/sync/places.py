@@ -78,8 +78,9 @@ class Cards:
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
     def log(self, origin: Origin) -> NoteVerifier:
-        """Return the key that verifies checkpoints of the log ``origin``; raise `VerificationError` if
-        unknown.
+        """Return the key that verifies checkpoints of the log ``origin``.
+
+        Raises `VerificationError` if the log is unknown.
         """
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
@@ -269,7 +270,9 @@ def is_one_history(*pair: Checkpoint) -> Procedure[bool | None]:
     if not answers[0]:
         for branch in (yield from _branches(parse_origin(new.origin))):
             answers.append((yield from _continues(old, new, branch)))
-    return True if True in answers else False if False in answers else None
+    if True in answers:
+        return True
+    return False if False in answers else None
 
 
 def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool | None]:
