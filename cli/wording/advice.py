@@ -418,8 +418,9 @@ def todo_text(problem: CellProblem) -> str:
 
 
 def correction_command(problem: CellProblem) -> str | None:
-    """Return the ``pledger correct`` command that updates a conflicting record to the values of the imported
-    row; None if there is nothing to correct.
+    """Return the ``pledger correct`` command that gives a conflicting record the imported row's values.
+
+    Return None if there is nothing to correct.
     """
     if not (problem.existing and problem.correction):
         return None
@@ -450,8 +451,10 @@ def worded(problem: CellProblem) -> CellProblem:
 
 
 def cell_problem(problem: CellProblem) -> dict[str, Any]:
-    """Return a problem as a JSON value: place, value, translated message, code, the record that
-    exists, and the command that corrects that record.
+    """Return a problem as a JSON value.
+
+    It has the place, the value, the translated message, the code, the record that exists, and the command
+    that corrects that record.
     """
     return {
         "file": problem.file,

@@ -33,9 +33,7 @@ _NOT_SENT = Sentence(
 
 
 def answer_of(recording: SubmitResult) -> Answer:
-    """Return a command's output that says which records were added, already existed, were refused, or are
-    unsent.
-    """
+    """Return a command's output: which records were added, already existed, were refused, or are unsent."""
     return Answer(
         value={
             "recorded": recording.recorded,
@@ -59,10 +57,10 @@ def count_by_kind(kinds: Iterable[str]) -> str:
 
 
 def issuers_caveat(recording: SubmitResult) -> str:
-    """Return the warning for an issuer, such as a club, that a former pupil's family will not see the record;
-    "" for a school's own records.
+    """Return the warning for an issuer, such as a club, that a former pupil's family will not see a record.
 
-    The warning is the same for every pupil, because a club must not learn who has left the school.
+    Return "" for a school's own records. The warning is the same for every pupil, because a club must not
+    learn who has left the school.
     """
     if not recording.has_issuers_records or recording.is_refused:
         return ""

@@ -1,5 +1,6 @@
-"""A diploma goes from a family's phone to the school's inbox and onto the certificate, or is declined, taken
-back, erased or lost. The node, the office and the browser are real.
+"""A diploma goes from a family's phone to the school's inbox and onto the certificate.
+
+It can also be declined, taken back, erased or lost. The node, the office and the browser are real.
 """
 
 from __future__ import annotations

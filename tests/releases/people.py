@@ -55,9 +55,7 @@ class People:
 
     @property
     def user(self) -> NewUser:
-        """The person at the keyboard, whose own agency is the district, and whose workspace is the
-        clerk's.
-        """
+        """The person at the keyboard, who has the district's agency and the clerk's workspace."""
         names = ("PLEDGER_PASSPHRASE", "PLEDGER_ROOT_PASSPHRASE")
         home = {"PLEDGER_HOME": str(self.folder / "clerk")}
         return NewUser(

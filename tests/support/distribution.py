@@ -30,9 +30,7 @@ def install(environment: Path, *words: object) -> None:
 
 
 def build(folder: Path) -> Path:
-    """Build an sdist and its wheel in ``folder``, from a copy of what git would hand out; return the
-    wheel.
-    """
+    """Build an sdist and its wheel in ``folder`` from a copy of the files in git; return the wheel."""
     if not (REPOSITORY / ".git").exists():
         pytest.skip("this is no checkout: what is here was handed out already")
     source = folder / "source"

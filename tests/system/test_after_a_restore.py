@@ -242,8 +242,9 @@ def test_no_workspace_shows_an_erased_record_while_its_proof_waits_for_a_colleag
 
 
 def add_proof(node: Node, proof: ErasureProof, *, days: int, since: int) -> None:
-    """Send a proof as if the school had caught up after a loss that is ``days`` days ahead, of all that
-    happened from ``since`` days ahead.
+    """Send a proof as if the school had caught up after a loss.
+
+    The loss is ``days`` days ahead, and covers all that happened from ``since`` days ahead.
     """
     day = day_number(today())
     loss = Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
@@ -268,9 +269,7 @@ def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(dis
 
 
 def test_who_has_seen_a_printed_slip_cannot_erase_by_a_proof(district: District) -> None:
-    """The first run of the node stands for a clerk who signs an opening and a request with the printed
-    key.
-    """
+    """The node's first run stands for a clerk who signs an opening and a request with the printed key."""
     clerk, result = district.clerk, RESULTS.replace("7a-01", "7b-01")
     clerk.ask("import", "--yes", clerk.file("more.csv", result))
     [printed] = slips_of(clerk, "7b-01")

@@ -94,9 +94,7 @@ def test_the_clerk_is_told_of_an_accepted_entry_behind_the_end_of_the_log(
 
 
 def test_the_old_server_opens_no_era_beside_the_node_that_has_moved(tmp_path: Path, nodes: Nodes) -> None:
-    """The old server took one more entry after the folder was copied, so the new card is on the other
-    branch.
-    """
+    """The old server took another entry after its folder was copied: the new card is on the other branch."""
     town = town_of(tmp_path, nodes, "district", "sport")
     old = town.district
     town.stop("district")

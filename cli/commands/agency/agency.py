@@ -205,10 +205,10 @@ def card(
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Draft the agency's next card (its certificate of keys and addresses), and store any new keys in the key
-    files.
+    """Draft the agency's next card (its certificate of keys and addresses).
 
-    The current keys stay in the files, so nothing changes until the card is in the log.
+    Any new keys are stored in the key files. The current keys stay in the files, so nothing changes until the
+    card is in the log.
     """
     ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
     if (target is None) == (key_file is None):

@@ -615,8 +615,9 @@ def recorded_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Estimate which schools have recorded their marks, from the number of records that their staff have
-    signed.
+    """Estimate which schools have recorded their marks.
+
+    The estimate is based on the number of records that their staff have signed.
     """
     from node.admin.grants import count_records, open_agency
 

@@ -289,9 +289,7 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
 
 
 def describe_keys(roster: Roster) -> list[Part]:
-    """Return what every signer should compare: the keys, the final root hashes of logs, and the last write
-    day.
-    """
+    """Return what every signer should compare: the keys, logs' final root hashes, and the last write day."""
     ends = [
         f"the log of {name} ends at root {end.head.root.hex()}" for name, end in roster.final_heads.items()
     ]

@@ -55,8 +55,9 @@ LABELS = {
 def watch(
     folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
 ) -> None:
-    """Keep a copy of a ledger, and report forks, rewritten or inactive logs, and every change to the ledger's
-    rules.
+    """Keep a copy of a ledger, and watch the ledger for problems.
+
+    Reports forks, rewritten or inactive logs, and every change to the ledger's rules.
 
     Needs no key. Each check queries several nodes, and verifies what is new. The exit code is 1 after an
     alarm, and 3 if a node does not answer or a log is inactive. The copy is in FOLDER/copy.

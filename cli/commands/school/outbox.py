@@ -236,8 +236,9 @@ def _entry_ids_with(findings: Sequence[ReceiptFinding], word: str) -> list[str]:
 @command("list", "pledger outbox list", "pledger outbox list --json")
 @with_session
 def list_command(session: Session) -> None:
-    """List every entry signed in this workspace, with its status: waiting, accepted, certified, or refused
-    (with the reason).
+    """List every entry signed in this workspace, with its status.
+
+    An entry is waiting, accepted, certified, or refused (with the reason).
     """
     update_receipts(session)
     entries = session.outbox.entries()
@@ -355,9 +356,7 @@ def _waiting_time(stored: OutboxEntry) -> str:
 
 
 def _kinds_text(stored: OutboxEntry) -> str:
-    """Return the kinds of an entry's records, joined by commas; "governance" for an entry without such
-    records.
-    """
+    """Return the kinds of an entry's records, joined by commas; "governance" if it has no such records."""
     return ", ".join(dict.fromkeys(record.kind for record in stored.records)) or say("governance")
 
 

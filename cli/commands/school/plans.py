@@ -152,9 +152,7 @@ def confirm_plan(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
 
 
 def enrolment_parts(enrolment: Enrolment) -> list[Part]:
-    """Return lines that count the pupils to enrol by class, and a table of the children who need
-    attention.
-    """
+    """Return the number of pupils to enrol in each class, and a table of children who need attention."""
     classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items())
     plan = say(
         "{count} pupil to enrol, by class: {classes}",

@@ -74,9 +74,7 @@ def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: byte
 
 
 def _entry_id(entry: str, home: Path) -> bytes:
-    """Return the entry id that the argument names: by a receipt file, a whole id, or the first digits of an
-    id.
-    """
+    """Return the entry id that the argument names: by a receipt file, a whole id, or its first digits."""
     path = Path(entry)
     if is_file(path):
         leaf = parse_proof(read_file(path, bytes_max=PROOF_BYTES_MAX)).extra

@@ -1,6 +1,4 @@
-"""``pledger join``: asks to join a ledger, as staff of a school, as an agency, or to hold the recovery
-key.
-"""
+"""``pledger join``: asks to join a ledger as school staff, as an agency, or to hold the recovery key."""
 
 from __future__ import annotations
 

@@ -116,10 +116,10 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
 
 
 def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
-    """Return the privacy notice that the family was shown: the uploaded file, the model notice, or the last
-    notice used.
+    """Return the privacy notice that the family was shown.
 
-    None without a notice, or without a valid day on which the family was shown the notice.
+    That is the uploaded file, the model notice, or the last notice used. Return None without a notice, or
+    without a valid day on which the family was shown the notice.
     """
     known = last_notice(office.view())
     file = request.files.get("notice")
@@ -186,8 +186,9 @@ def correct_enrolments(office: Office, request: PageRequest) -> Job:
 
 @routes.form("pupils/{pupil}/twice", pupil_in, task="join_pupils")
 def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
-    """Ask for the other number of a child who was enrolled twice, then show the record that links both
-    numbers for signing.
+    """Link the two numbers of a child who was enrolled twice.
+
+    Ask for the other number, then show the linking record for signing.
     """
     view = office.view()
     title = say("Enrolled twice")

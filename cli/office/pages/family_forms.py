@@ -206,8 +206,9 @@ def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, ti
 def _arguments(
     office: Office, session: Session, view: WorkspaceView, request: PageRequest, pupil: Pupil, name: str
 ) -> dict[str, Any]:
-    """Build the arguments of a family's request ``name`` (such as erase or dispute) from the submitted form;
-    raise `Usage` if the user has left out a choice.
+    """Build the arguments of a family's request ``name``, such as erase or dispute, from the form.
+
+    Raise `Usage` if the user has left out a choice.
     """
     kinds = sorted(set(request.texts("kinds")))
     if name in ("erase", "allow") and not kinds:

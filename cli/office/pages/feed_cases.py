@@ -1,6 +1,4 @@
-"""Lists the rows from the school's electronic journal that a feed could not sign, and applies the clerk's
-decisions.
-"""
+"""Lists the electronic journal's rows that a feed could not sign, and applies the clerk's decisions."""
 
 from __future__ import annotations
 
@@ -82,8 +80,9 @@ class ShownFeedCase:
 
 
 def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | None:
-    """Return the texts for an automatically imported row that needs a decision; None if the journal has
-    dropped a record that this computer lacks or hides.
+    """Return the texts for an automatically imported row that needs a decision.
+
+    Return None if the journal has dropped a record that this computer lacks or hides.
     """
     pupil = view.register.with_pupil(case.pseudonym)
     held = view.history.find(case.pseudonym, case.record)
@@ -115,8 +114,10 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
 
 
 def journal_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the home page's warnings about automatic imports: the number of rows that need a decision, and
-    each failing or silent source with the time of its last successful run.
+    """Return the home page's warnings about automatic imports.
+
+    They give the number of rows that need a decision, and each failing or silent source with the time of its
+    last successful run.
     """
     now_ms = int(office.now().timestamp() * 1000)
     lists = [item for of_feed in received_lists(view.store).values() for item in of_feed.items()]

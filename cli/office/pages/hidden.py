@@ -1,5 +1,6 @@
-"""Lists the records that the node claims to have destroyed without proof of a request, and lets the user keep
-or destroy the local copies.
+"""Lists the records that the node claims to have destroyed without proof of a request.
+
+The user can keep or destroy the local copies.
 """
 
 from __future__ import annotations

@@ -92,8 +92,9 @@ def type_marks(office: Office, request: PageRequest, school_class: SchoolClass) 
 
 
 def _column_of(office: Office, request: PageRequest, school_class: SchoolClass) -> MarkColumn | None:
-    """Return a class's recorded and typed marks in the form's subject and term; None without a subject, a
-    valid term or pupils.
+    """Return a class's recorded and typed marks in the form's subject and term.
+
+    Return None without a subject, a valid term or pupils.
     """
     view = office.view()
     term = request.text("term")
@@ -206,8 +207,9 @@ def _propose_list(
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
 ) -> Answer:
-    """Return the signing page for typed records, with any warnings and the pupils who already have the
-    record.
+    """Return the signing page for typed records.
+
+    The page shows any warnings, and the pupils who already have the record.
     """
     notes = _by_text((pupil, doubt_text(doubt)) for pupil, doubt in listed.doubts)
     notes += _by_text((pupil, say("This has already been recorded.")) for pupil in listed.known)

@@ -1,5 +1,6 @@
-"""Guides the user into a new school year: a draft is prepared from June, and each step is signed when it is
-due.
+"""Guides the user into a new school year.
+
+A draft is prepared from June, and each step is signed when it is due.
 """
 
 from __future__ import annotations
@@ -52,8 +53,9 @@ STAY = "stay"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClassSteps:
-    """A class's row in the new-year form: the move or leaving that applies to most pupils, and each pupil's
-    exception, if any.
+    """A class's row in the new-year form.
+
+    The row has the move or leaving that applies to most pupils, and each pupil's exception, if any.
     """
 
     name: str
@@ -199,8 +201,9 @@ def _typed_step(request: PageRequest, address: str, shown: Step) -> Step:
 
 @routes.post("year/check", task="new_year")
 def check_step(office: Office, request: PageRequest) -> Job:
-    """Show for signing the records that are due in one step of the new year: ``leave``, ``move`` or
-    ``enrol``.
+    """Show for signing the records that are due in one step of the new year.
+
+    The step is ``leave``, ``move`` or ``enrol``.
     """
     name = request.text("step")
     if name not in ("leave", "move", "enrol"):

@@ -31,8 +31,9 @@ DAYS_UNRECORDED = 30
 
 
 def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the home page's warnings after a node restore: whether families' access is still paused, and the
-    pupils with suspended erasures or lost forms.
+    """Return the home page's warnings after a node was restored.
+
+    They say whether families' access is still paused, and which pupils have suspended erasures or lost forms.
     """
     report = LOSS_REPORT.read(view.store)
     told_on = max(report.day, UNRECORDED_ON.read(view.store))

@@ -159,9 +159,7 @@ def archive_workspace(office: Office, request: PageRequest) -> Answer:
 
 
 def _node_form(office: Office, typed: str = "", error: ErrorMessage | None = None) -> Page:
-    """Return the page that asks for the node's address, filled with the ``typed`` or else the stored
-    address.
-    """
+    """Return the page that asks for the node's address, showing the ``typed`` or else the stored address."""
     workspace = office.workspace
     url = typed or (workspace.settings.url if workspace else "")
     missing = workspace.database_path if workspace and workspace.settings.url and office.first_step else None

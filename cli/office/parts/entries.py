@@ -173,8 +173,9 @@ def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
 
 
 def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
-    """Yield source row, pupil and reason for each record that the node refused in an entry, except
-    repetitions.
+    """Yield source row, pupil and reason for each record that the node refused in an entry.
+
+    Repetitions are left out.
     """
     problem = outcome.problem
     stored = outcome.stored or outcome.signed

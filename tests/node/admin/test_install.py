@@ -1,6 +1,4 @@
-"""``pledger node install`` below another root folder: systemd reads the units, and their commands are
-ours.
-"""
+"""``pledger node install`` below another root folder: systemd reads the units, which run our commands."""
 
 from __future__ import annotations
 

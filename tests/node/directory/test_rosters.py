@@ -1,6 +1,4 @@
-"""A node judges a roster in the same way, whether it arrives while the node runs or lies there at the
-start.
-"""
+"""A node judges a roster in the same way, whether it arrives while the node runs or is there at the start."""
 
 from __future__ import annotations
 

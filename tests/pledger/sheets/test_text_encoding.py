@@ -1,6 +1,4 @@
-"""`pledger.sheets.csv_text` recognises the usual Russian encoding, and refuses to guess the rare
-encodings.
-"""
+"""`pledger.sheets.csv_text` recognises the usual Russian encoding, and refuses to guess the rare ones."""
 
 from __future__ import annotations
 

@@ -792,8 +792,9 @@ def test_an_issuer_hears_neither_when_a_child_came_nor_when_it_left(
 def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
-    """Staff without the right to marks learn nothing, a subject teacher learns only that there is a mark,
-    and the family sees the guesses of both teachers.
+    """Staff without the right to marks learn nothing, and a subject teacher only that there is a mark.
+
+    The family sees the guesses of both teachers.
     """
     coach = {"role": "coach", "kinds": ("sport_award",)}
     others = {role: {"role": role} for role in ("guardian", "subject_teacher", "class_teacher")}

@@ -1,6 +1,4 @@
-"""`node.records.store.records`: bodies are found by tag and hash, sealed on disk, and destroyed without
-trace.
-"""
+"""`node.records.store.records`: bodies are found by tag and hash, sealed on disk, and wholly destroyed."""
 
 from __future__ import annotations
 

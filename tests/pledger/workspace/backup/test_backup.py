@@ -1,5 +1,6 @@
-"""`pledger.workspace.backup.save` and `put_back`: a backup brings back all but erased records, and loses
-nothing.
+"""`pledger.workspace.backup.save` and `put_back`.
+
+A backup brings back all but erased records, and loses nothing.
 """
 
 from __future__ import annotations

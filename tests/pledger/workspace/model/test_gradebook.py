@@ -1,6 +1,4 @@
-"""pledger.workspace.model.gradebook and no_marks: which marks are missing, and which nobody has to look
-for.
-"""
+"""pledger.workspace.model.gradebook and no_marks: which marks are missing, and which nobody expects."""
 
 from __future__ import annotations
 

@@ -1,6 +1,4 @@
-"""`pledger.workspace.store.encrypted`: rows show nothing, cannot be moved, and are stored together or not at
-all.
-"""
+"""`pledger.workspace.store.encrypted`: rows show nothing, cannot be moved, and are stored atomically."""
 
 from __future__ import annotations
 

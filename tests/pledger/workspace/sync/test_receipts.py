@@ -1,6 +1,4 @@
-"""`pledger.workspace.sync.receipts` fetches certified receipts, sends lost entries again, and reports
-forks.
-"""
+"""`pledger.workspace.sync.receipts` fetches certified receipts, resends lost entries, and reports forks."""
 
 from __future__ import annotations
 
