@@ -51,7 +51,7 @@ class Table:
                     move.play(game)
         except Breach as breach:
             return breach
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - any crash is a finding of the game
             place = traceback.extract_tb(error.__traceback__)[-1].name
             return Breach(f"crash: {type(error).__name__} in {place}", traceback.format_exc(-5))
         return None

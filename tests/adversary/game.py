@@ -75,7 +75,9 @@ class Game:
     ) -> None:
         """Sign an entry after any state, with the key of the role ``by``, and `show` the result."""
         base = self._state(on)
-        if self.liar.write(base, kind, by, self.liar.adopt(base, version, pins), text, hours_later):
+        if self.liar.write(
+            base, kind, by=by, adopt=self.liar.adopt(base, version, pins), text=text, hours_later=hours_later
+        ):
             self.show(to=to, ask=ask, hides=hides)
 
     def open(

@@ -301,7 +301,7 @@ def on_nodes(truth: Truth) -> Iterator[OnNodes]:
 
     with (
         trees.scratch_folder() as base,
-        patch.object(logging.getLogger("pledger"), "disabled", True),
+        patch.object(logging.getLogger("pledger"), "disabled", new=True),
         patch.object(failures, "note", note),
         closing(_HostileNet(Path(base), truth)) as net,
     ):

@@ -106,7 +106,7 @@ class Browser:
         self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService(driver))
         self.resize(1280)
 
-    def allow_script(self, is_allowed: bool) -> None:
+    def allow_script(self, *, is_allowed: bool) -> None:
         """Switch the scripts of pages on or off."""
         self.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": not is_allowed})
 

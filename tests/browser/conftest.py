@@ -78,5 +78,5 @@ def browser(chromium: Browser) -> Iterator[Browser]:
     """The shared browser. Its console must stay empty: the security policy complains there."""
     chromium.resize(1280)
     yield chromium
-    chromium.allow_script(True)
+    chromium.allow_script(is_allowed=True)
     assert chromium.complaints() == []

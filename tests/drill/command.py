@@ -24,7 +24,7 @@ def main(words: Sequence[str]) -> int:
     outcomes = []
     with empty_home(), ProcessPoolExecutor(options.jobs) as pool:
         playing = {
-            pool.submit(_play, sequence, options.processes): f'{source}: "{sequence}"'
+            pool.submit(_play, sequence, has_fresh_processes=options.processes): f'{source}: "{sequence}"'
             for source, sequence in sequences
         }
         for done in as_completed(playing):
@@ -37,7 +37,7 @@ def main(words: Sequence[str]) -> int:
     return 1 if any(outcome.failure for outcome in outcomes) else 0
 
 
-def _play(sequence: str, has_fresh_processes: bool) -> Outcome:
+def _play(sequence: str, *, has_fresh_processes: bool) -> Outcome:
     with ports._held:
         return play(sequence, has_fresh_processes=has_fresh_processes)
 

@@ -97,7 +97,7 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
             for step in (*steps, "remedy"):
                 _take_step(drill, step)
             check_end(region)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - any error is the outcome of the drill
             failure = f"{type(error).__name__}: {error}".partition("\n")[0]
             region.note(traceback.format_exc(-3))
     return Outcome(

@@ -68,7 +68,7 @@ def _item(d: bytes, at: int, depth: int, left: list[int]) -> tuple[Any, int]:
             n, end = (b - low, at + 1) if low <= b <= high else _number(d, at, *sizes[b])
             if kind in (str, bytes):
                 return _string(d, end, n, kind)
-            return _container(d, end, n, kind, depth, left)
+            return _container(d, end, n, kind, depth=depth, left=left)
     raise Bad
 
 
@@ -91,7 +91,7 @@ def _string(d: bytes, at: int, n: int, kind: type) -> tuple[Any, int]:
     return text, at + n
 
 
-def _container(d: bytes, at: int, n: int, kind: type, depth: int, left: list[int]) -> tuple[Any, int]:
+def _container(d: bytes, at: int, n: int, kind: type, *, depth: int, left: list[int]) -> tuple[Any, int]:
     left[0] -= n + 4
     need(n <= 4096 and (kind is dict or n <= 64 + len(d) // 16) and left[0] >= 0)
     items: list[Any] = []

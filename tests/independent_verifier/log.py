@@ -210,19 +210,19 @@ class LogPrefix:
         if leaf is None:
             found = {"leaf.form"}
             self.moved += [hash_] * is_moved
-            return found | self._judge_moved(is_moved)
-        found = self._judge_entry(leaf, i, prev, is_moved)
+            return found | self._judge_moved(is_moved=is_moved)
+        found = self._judge_entry(leaf, i, prev, is_moved=is_moved)
         self.seen.add(leaf["id"])
         self.hour = max(self.hour, leaf["hour"])
         return found
 
-    def _judge_moved(self, is_moved: bool) -> set[str]:
+    def _judge_moved(self, *, is_moved: bool) -> set[str]:
         """Compare the root of the moved leaves with the announced root, at the last moved leaf."""
         if not is_moved or self.opening is None or self.is_moving():
             return set()
         return set() if root_of(self.moved) == self.opening["moved"][1] else {"reconcile.moved"}
 
-    def _judge_entry(self, leaf: dict[str, Any], i: int, prev: bytes, is_moved: bool) -> set[str]:
+    def _judge_entry(self, leaf: dict[str, Any], i: int, prev: bytes, *, is_moved: bool) -> set[str]:
         found = set()
         hashes = [H(b"\0" + body) for body in leaf["bodies"]]
         ascends = all(left < right for left, right in pairwise(hashes))
@@ -256,12 +256,12 @@ class LogPrefix:
             self.moved.append(H(b"\0" + leaf["id"]))
             found |= {"reconcile.hour"} if leaf["hour"] != self.opening["hour"] else set()
             found |= {"reconcile.kinds"} if BOUND & set(kinds) else set()
-            found |= self._judge_moved(is_moved)
-        self._judge(leaf, i, records, found, is_moved)
+            found |= self._judge_moved(is_moved=is_moved)
+        self._judge(leaf, i, records, found, is_moved=is_moved)
         return found
 
     def _judge(
-        self, leaf: dict[str, Any], i: int, records: list[dict[str, Any]], found: set[str], is_moved: bool
+        self, leaf: dict[str, Any], i: int, records: list[dict[str, Any]], found: set[str], *, is_moved: bool
     ) -> None:
         adopts = [record for record in records if record["kind"] == "roster.adopt"]
         unknown = any(adopt["hash"] not in self.rosters for adopt in adopts)

@@ -52,7 +52,9 @@ def holder_of(state: Head, branches: list[BranchVerifier]) -> BranchVerifier | N
 class Standing:
     """Which branch is the log, and what the other branches and the eras are."""
 
-    def __init__(self, branches: list[BranchVerifier], final_heads: list[FinalHead], is_named: bool) -> None:
+    def __init__(
+        self, branches: list[BranchVerifier], final_heads: list[FinalHead], *, is_named: bool
+    ) -> None:
         """``is_named``: whether the newest roster version names the agency."""
         self.proven = [branch for branch in branches if branch.is_proven]
         self.final_heads = final_heads

@@ -147,7 +147,7 @@ class BranchVerifier:
             opened.step(self.first_leaf() or b"")
             card = card_of(opened)
         for name, claim in claims.items():
-            self._check(name, claim, card, whole)
+            self._check(name, claim, card, whole=whole)
         if self.is_proven:
             self._check_derived(card["log_key"])
 
@@ -187,7 +187,7 @@ class BranchVerifier:
                 self.private += leaf["count"] if leaf and not leaf["public"] else 0
         return True
 
-    def _check(self, name: str, claim: Claim, card: Any, whole: bool) -> None:
+    def _check(self, name: str, claim: Claim, card: Any, *, whole: bool) -> None:
         origin, size, root, note = claim
         if origin != self.origin:
             self.problems.add(("checkpoint.origin", None))

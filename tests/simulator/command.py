@@ -45,7 +45,7 @@ def main(arguments: list[str] | None = None) -> int:
     """Run the seeds that the command line names; return 1 if a seed failed."""
     parsed = _parser().parse_args(arguments)
     if parsed.seed is not None:
-        return _one(_options(parsed), parsed.verbose, parsed.shrink)
+        return _one(_options(parsed), is_verbose=parsed.verbose, is_shrunk=parsed.shrink)
     outcomes = run_many(range(parsed.first, parsed.first + parsed.seeds), parsed.jobs)
     failed = [outcome for outcome in _shown(outcomes, parsed.seeds) if outcome.failure is not None]
     for outcome in failed[:3]:
@@ -88,7 +88,7 @@ def describe(outcome: RunOutcome) -> str:
     return "\n".join(lines)
 
 
-def _one(options: RunOptions, is_verbose: bool, is_shrunk: bool) -> int:
+def _one(options: RunOptions, *, is_verbose: bool, is_shrunk: bool) -> int:
     _say(str(options))
     outcome = play(options, _say if is_verbose else None)
     if outcome.failure is None:

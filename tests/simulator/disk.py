@@ -27,7 +27,7 @@ class Crash(BaseException):
 class Disk:
     """The data directory of one machine."""
 
-    def __init__(self, data: Path, random: Random, is_torn: bool, step: Callable[[str], None]) -> None:
+    def __init__(self, data: Path, random: Random, *, is_torn: bool, step: Callable[[str], None]) -> None:
         """``step`` is called at each step, and raises `Crash` where the machine stops."""
         self.data = data
         self.step = step

@@ -36,7 +36,9 @@ def reading_order(branches: Sequence[Sequence[tuple[bytes, bytes | None]]]) -> l
         for index, (_, entry_id) in enumerate(branch[shared:], shared):
             if entry_id is not None and entry_id not in known:
                 contested[entry_id] = min(index, contested.get(entry_id, index))
-    return read + sorted(ReadEntry(index, entry_id, True) for entry_id, index in contested.items())
+    return read + sorted(
+        ReadEntry(index, entry_id, is_contested=True) for entry_id, index in contested.items()
+    )
 
 
 def _shared(branches: Sequence[Sequence[tuple[bytes, bytes | None]]]) -> int:

@@ -162,6 +162,7 @@ def plan_for(
     log: Log,
     logs: Iterable[Log],
     closes: Sequence[Head],
+    *,
     revokes: Sequence[Revoke] = (),
     hour: int = HOUR + 5,
     card: Card | None = None,

@@ -30,7 +30,7 @@ def resign(log: Log, entry: Entry, by: str) -> Entry:
     return replace(entry, signature=key(by).sign(entry.signed_message[1]))
 
 
-def district(opened: bool = True, **roster: Any) -> Log:
+def district(*, opened: bool = True, **roster: Any) -> Log:
     """Return the log under attack."""
     return World(opened=opened, **roster).logs["district"]
 

@@ -46,14 +46,14 @@ def inclusion_path(index: int, leaves: Sequence[bytes]) -> list[bytes]:
     return [*inclusion_path(index - middle, leaves[middle:]), tree_root(leaves[:middle])]
 
 
-def consistency_proof(old: int, leaves: Sequence[bytes], is_known: bool = True) -> list[bytes]:
+def consistency_proof(old: int, leaves: Sequence[bytes], *, is_known: bool = True) -> list[bytes]:
     """Return PROOF of RFC 6962 §2.1.2 (its SUBPROOF with ``is_known`` as b)."""
     if old == len(leaves):
         return [] if is_known else [tree_root(leaves)]
     middle = split(len(leaves))
     if old <= middle:
-        return [*consistency_proof(old, leaves[:middle], is_known), tree_root(leaves[middle:])]
-    return [*consistency_proof(old - middle, leaves[middle:], False), tree_root(leaves[:middle])]
+        return [*consistency_proof(old, leaves[:middle], is_known=is_known), tree_root(leaves[middle:])]
+    return [*consistency_proof(old - middle, leaves[middle:], is_known=False), tree_root(leaves[:middle])]
 
 
 def leaf_hashes(count: int, salt: bytes = b"") -> list[bytes]:

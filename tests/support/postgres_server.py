@@ -74,13 +74,15 @@ class PostgresServer:
 
     def start(self) -> None:
         """Start the server, and wait until the server answers."""
+        import psycopg
+
         settings = [f"-c{setting}" for setting in (*self._settings, f"unix_socket_directories={self.folder}")]
         self._process = self._run("postgres", f"-D{self.folder / 'data'}", *settings)
         end = time.monotonic() + START_S
         while True:
             try:
                 return self.query("SELECT 1")
-            except Exception:  # whatever the driver calls it
+            except psycopg.OperationalError:
                 assert time.monotonic() < end, self._said
                 time.sleep(0.02)
                 if self._process.poll() is not None:  # a child of the killed one had not ended yet

@@ -99,6 +99,7 @@ def run_crowd(
     """
     result = CrowdResult()
     is_over = threading.Event()
+    run_wave = partial(_run_wave, url, is_one_address=is_one_address)
     append = partial(
         _append, url, SHARED_ADDRESS if is_one_address else CLERK_ADDRESS, next_submission, result
     )
@@ -106,13 +107,15 @@ def run_crowd(
         ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as parents,
         ThreadPoolExecutor(1 + len(meanwhile)) as threads,
     ):
-        parents.submit(_run_wave, url, [], 0.0, is_one_address).result()  # the start is no part of the crowd
-        asyncio.run(append(result.idle_waits_s, lambda: len(result.idle_waits_s) >= IDLE_APPENDS))
-        clerk = threads.submit(asyncio.run, append(result.waits_s, is_over.is_set))
+        parents.submit(run_wave, [], 0.0).result()  # the start is no part of the crowd
+        asyncio.run(
+            append(waits_s=result.idle_waits_s, is_over=lambda: len(result.idle_waits_s) >= IDLE_APPENDS)
+        )
+        clerk = threads.submit(asyncio.run, append(waits_s=result.waits_s, is_over=is_over.is_set))
         others = [threads.submit(work) for work in meanwhile]
         try:
             while not is_over.is_set():
-                wave = parents.submit(_run_wave, url, slips, within_s, is_one_address).result()
+                wave = parents.submit(run_wave, slips, within_s).result()
                 result.served += wave.served
                 result.refused += wave.refused
                 result.pauses += wave.pauses
@@ -154,6 +157,7 @@ async def _append(
     address: str,
     next_submission: Callable[[], bytes],
     result: CrowdResult,
+    *,
     waits_s: list[float],
     is_over: Callable[[], bool],
 ) -> None:
@@ -174,7 +178,7 @@ async def _append(
         await asyncio.sleep(APPEND_PAUSE_S)
 
 
-def _run_wave(url: str, slips: Sequence[OpenedSlip], within_s: float, is_one_address: bool) -> CrowdResult:
+def _run_wave(url: str, slips: Sequence[OpenedSlip], within_s: float, *, is_one_address: bool) -> CrowdResult:
     result = CrowdResult()
 
     async def arrive(number: int) -> None:

@@ -58,7 +58,7 @@ def grow(owner: Agency, nodes: Sequence[Node], size: int) -> None:
     hour = max(HOUR, state.hour)
     head = state.head
     for start in range(state.size, size, STEP):
-        leaves = list(_leaves(owner, start, min(size, start + STEP), hour, head, signer))
+        leaves = list(_leaves(owner, start, min(size, start + STEP), hour=hour, head=head, signer=signer))
         head = leaves[-1].leaf_hash
         for holder in nodes:
             with holder.stores.database.transaction():
@@ -130,7 +130,7 @@ def copy(owner: Agency, node: Node, copier: Node) -> None:
 
 
 def _leaves(
-    owner: Agency, start: int, end: int, hour: int, head: bytes, signer: SigningKey
+    owner: Agency, start: int, end: int, *, hour: int, head: bytes, signer: SigningKey
 ) -> Iterator[StoredLeaf]:
     before, middle, after, close = _pattern(owner, hour)
     header_start = middle.index(_header_head(owner))

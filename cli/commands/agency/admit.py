@@ -227,6 +227,7 @@ class _Voting:
 @node_passphrase_option
 @root_passphrase_option
 def admit(
+    *,
     codes: Sequence[str],
     yes: bool,
     url: str | None,

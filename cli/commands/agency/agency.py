@@ -81,6 +81,7 @@ from pledger.errors import Usage
 @node_passphrase_option
 @root_passphrase_option
 def new(
+    *,
     agency: str,
     title: str,
     ledger: str,
@@ -193,6 +194,7 @@ def passphrase(
 @node_passphrase_option
 @root_passphrase_option
 def card(
+    *,
     rotate: Sequence[str],
     add: Sequence[bytes],
     drop: Sequence[bytes],

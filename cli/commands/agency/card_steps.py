@@ -30,6 +30,7 @@ from node.directory.rosters import load_rosters
 
 def sign_drafted_card(
     draft: Path,
+    *,
     target: Path,
     registrars: Sequence[bytes],
     root_key_file: Path | None,

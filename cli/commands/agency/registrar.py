@@ -106,6 +106,7 @@ def agency_options(function: Decorated) -> Decorated:
 @node_passphrase_option
 @as_folder_owner
 def grant_command(
+    *,
     key: bytes,
     role: str,
     school: str | None,
@@ -193,6 +194,7 @@ def _advise_second_key(unit: str) -> None:
 @node_passphrase_option
 @as_folder_owner
 def renew_command(
+    *,
     school: str | None,
     until: datetime.date | None,
     widen: bool,
@@ -608,6 +610,7 @@ COLUMNS = ("school", "state", "records", "records_before")
 @agency_options
 @node_passphrase_option
 def recorded_command(
+    *,
     since: datetime.date,
     like: datetime.date,
     target: Path,

@@ -145,6 +145,7 @@ def show_plan(
 
 def sign_repair(
     draft: Path,
+    *,
     root_key_file: Path | None,
     target: Path,
     registrars: Sequence[bytes],
@@ -166,7 +167,7 @@ def sign_repair(
 
 
 def post_repair(
-    entry_file: Path, stolen_on: datetime.date | None, ignores_copy: bool, yes: bool, directory: Path
+    entry_file: Path, *, stolen_on: datetime.date | None, ignores_copy: bool, yes: bool, directory: Path
 ) -> None:
     """Start a new era by giving the node its signed opening entry."""
     config = load_config(directory)

@@ -84,6 +84,7 @@ shorten_option = click.option(
 
 def sign_roster(
     roster_file: Path,
+    *,
     target: Path,
     recovery_key_file: Path | None,
     previous_file: Path | None,
@@ -133,13 +134,21 @@ def sign_roster(
     output.show(
         roster_value(previous, roster) | {"signature": str(target), "unchecked": _unchecked_lines(review)},
         f"signed version {roster.version} for {vote.voter}: {target}",
-        _post_line(roster, roster_file, target, vote.voter, directory, root_key_file),
+        _post_line(
+            roster,
+            draft=roster_file,
+            signature=target,
+            voter=vote.voter,
+            directory=directory,
+            root_key_file=root_key_file,
+        ),
     )
 
 
 def post_votes(
     roster_file: Path,
     signatures: Sequence[Path],
+    *,
     peers: Sequence[str],
     may_cut_off: bool,
     yes: bool,
@@ -152,7 +161,7 @@ def post_votes(
     config = load_config(directory)
     roster = read_roster(roster_file)
     if stored := stored_signatures(directory, roster):  # the other votes were enough
-        install_roster(roster_file, [*signatures, stored], peers, directory)
+        install_roster(roster_file, [*signatures, stored], peers=peers, directory=directory)
         return
     notes = [read_file(path, bytes_max=NOTE_BYTES_MAX) for path in signatures]
     ballot = collect_votes(config, roster).ballot
@@ -162,7 +171,7 @@ def post_votes(
             if review.cut_off:
                 _confirm_vote(*_describe_review(roster, review), yes=yes)
     if peers:
-        install_roster(roster_file, signatures, peers, directory)
+        install_roster(roster_file, signatures, peers=peers, directory=directory)
         return
     ballot = cast_votes(config, ballot, notes)
     _warn_of_closed_peers(config, roster)
@@ -172,6 +181,7 @@ def post_votes(
 def install_roster(
     roster_file: Path,
     signatures: Sequence[Path],
+    *,
     peers: Sequence[str],
     directory: Path,
     place: str | None = None,
@@ -201,7 +211,7 @@ def install_roster(
 
 
 def _post_line(
-    roster: Roster, draft: Path, signature: Path, voter: str, directory: Path, root_key_file: Path | None
+    roster: Roster, *, draft: Path, signature: Path, voter: str, directory: Path, root_key_file: Path | None
 ) -> str:
     """Return the command that delivers a vote. A copy of the directory, without the log, is never named."""
     post = ["pledger", "agency", "post", str(draft), str(signature)]

@@ -53,7 +53,13 @@ LABELS = {
 @network_option
 @home_option
 def watch(
-    folder: Path, text: str | None, pause_s: int | None, silent_days: int, networks: Sequence[str], home: Path
+    *,
+    folder: Path,
+    text: str | None,
+    pause_s: int | None,
+    silent_days: int,
+    networks: Sequence[str],
+    home: Path,
 ) -> None:
     """Keep a copy of a ledger, and watch the ledger for problems.
 

@@ -47,6 +47,7 @@ from pledger.workspace.sync.session import Session
 @with_session
 def append_command(
     session: Session,
+    *,
     kind_name: str,
     cells: Mapping[str, str],
     pupil: str,

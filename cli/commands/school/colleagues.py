@@ -67,6 +67,7 @@ def _parse_person(context: click.Context, option: click.Parameter, typed: str | 
 @with_session
 def colleagues_command(
     session: Session,
+    *,
     join: bool,
     add: str | bytes | None,
     name: str,

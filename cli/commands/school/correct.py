@@ -65,6 +65,7 @@ changes."""
 @with_session
 def correct_command(
     session: Session,
+    *,
     name: str,
     cells: Mapping[str, str],
     reason: str,
@@ -99,7 +100,9 @@ def correct_command(
 @yes_option
 @offline_option
 @with_session
-def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes: bool, offline: bool) -> None:
+def withdraw_command(
+    session: Session, *, names: tuple[str, ...], reason: str, yes: bool, offline: bool
+) -> None:
     """Withdraw a record, or a whole entry that was signed on this computer.
 
     Any changes that it made to the class register are undone.

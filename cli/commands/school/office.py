@@ -20,7 +20,7 @@ from pledger.i18n import say
     help="Print the address instead of opening a browser. The address can be used only once.",
 )
 @home_option
-def office_command(no_browser: bool, home: Path) -> None:
+def office_command(*, no_browser: bool, home: Path) -> None:
     """Do the work of a school office in the browser: lists, pupils, slips, and checking files.
 
     The pages are served by this computer, and cannot be opened from any other. If the office is already

@@ -85,7 +85,7 @@ class _SendAttempt:
 @home_option
 @passphrase_option
 def send_command(
-    named: tuple[str, ...], again: bool, wait: bool, home: Path, passphrase_file: Path | None
+    *, named: tuple[str, ...], again: bool, wait: bool, home: Path, passphrase_file: Path | None
 ) -> None:
     """Send the entries that are waiting in the outbox, oldest first. Sending an entry twice is harmless.
 
@@ -277,7 +277,7 @@ def list_command(session: Session) -> None:
 @click.argument("entry")
 @yes_option
 @with_session
-def discard_command(session: Session, entry: str, yes: bool) -> None:
+def discard_command(session: Session, *, entry: str, yes: bool) -> None:
     """Discard a signed ENTRY that the node has not accepted. The command asks for confirmation."""
     stored, record = session.outbox.find(entry)
     name = stored.entry_id.hex()
@@ -307,7 +307,7 @@ def discard_command(session: Session, entry: str, yes: bool) -> None:
 @command("only-here", "pledger outbox only-here")
 @yes_option
 @with_session
-def only_here_command(session: Session, yes: bool) -> None:
+def only_here_command(session: Session, *, yes: bool) -> None:
     """Confirm that this is now the only workspace that uses your key.
 
     Load the other workspace's class register here first.
@@ -392,7 +392,7 @@ def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
 )
 @yes_option
 @with_session
-def hidden_command(session: Session, named: tuple[str, ...], keep: bool, destroy: bool, yes: bool) -> None:
+def hidden_command(session: Session, *, named: tuple[str, ...], keep: bool, destroy: bool, yes: bool) -> None:
     """List the records that are hidden because the node reports them as destroyed but gives no proof.
 
     You can keep or destroy them.

@@ -37,7 +37,7 @@ PROOF_BYTES_MAX = 2 * 1024 * 1024
 
 
 def save_receipt(
-    entry: str, target: Path, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
+    entry: str, target: Path, *, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
 ) -> None:
     """Wait until enough agencies have cosigned an entry, and save the certified receipt."""
     node = None

@@ -177,6 +177,7 @@ def show_command(session: Session, name: str) -> None:
 @home_option
 @passphrase_option
 def prove_command(
+    *,
     name: str,
     path: Path,
     for_family: bool,
@@ -202,7 +203,7 @@ def prove_command(
     """
     check_mode("is_receipt", own=("timeout_s", "url", "ledger_id"), shared=("name", "path", "home"))
     if is_receipt:
-        save_receipt(name, path, timeout_s, url, ledger_id, home)
+        save_receipt(name, path, timeout_s=timeout_s, url=url, ledger_id=ledger_id, home=home)
     else:
         with open_session(home, passphrase_file) as session:
             _save_proof(session, name, path, for_family=for_family)
@@ -298,7 +299,7 @@ def _ask_to_prove(session: Session, record: Record) -> str | None:
 @click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Required if you have no workspace.")
 @home_option
 def log_command(
-    place: str | None, agency: str | None, last: int, url: str | None, ledger_id: bytes | None, home: Path
+    *, place: str | None, agency: str | None, last: int, url: str | None, ledger_id: bytes | None, home: Path
 ) -> None:
     """Show an agency's log as a table, from a node or a dossier. The log is checked while it is read."""
     if place is not None and url is not None:

@@ -33,6 +33,7 @@ from pledger.workspace.sync.session import Session
 @with_session
 def subjects_command(
     session: Session,
+    *,
     add: tuple[str, ...],
     apart: bool,
     remove: tuple[str, ...],

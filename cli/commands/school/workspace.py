@@ -81,6 +81,7 @@ def backup_command(session: Session, folder: Path) -> None:
 @home_option
 @passphrase_option
 def restore_command(
+    *,
     backup: Path | None,
     url: str,
     backup_passphrase_file: Path | None,

@@ -91,6 +91,7 @@ AGENCY_OPTIONS = ("agency", "agency_title", "url", "listen", "networks", "recove
 )
 @recovery_passphrase_option
 def join(
+    *,
     invitation: str,
     school: str | None,
     issuer: str | None,

@@ -112,7 +112,7 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
         (say("Number"), "", " · ".join(child.pupil.numbers)),
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
-    return propose(office, session, shown, plan.records, sign, rows)
+    return propose(office, session, shown, plan.records, sign, rows=rows)
 
 
 def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
@@ -285,4 +285,6 @@ def _propose_move(office: Office, session: Session, shown: SigningTexts, pupil: 
     new_class = class_text(move.classes[pupil.pseudonym], step.level)
     rows = [(pupil.name, class_text(pupil.class_name, pupil.level), new_class)]
     sign = partial(record_plan, plan=plan, named=PupilNames(classes=move.classes), offline=False)
-    return propose(office, session, shown, plan.records, sign, rows, warnings_about_move(session, move))
+    return propose(
+        office, session, shown, plan.records, sign, rows=rows, notes=warnings_about_move(session, move)
+    )

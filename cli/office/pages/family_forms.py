@@ -126,7 +126,7 @@ def enter_wish(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if scan is None or not request.text("signed_on"):
         return _wish_form(office, request, pupil, name, title)
     session = yield say("Reading the form")
-    arguments = _arguments(office, session, view, request, pupil, name)
+    arguments = _arguments(office, session, view, request, pupil, name=name)
     number = arguments.pop("number", "")
     sentences = sentences_for_family(session, name, arguments, number)
     about = _record_in(arguments, view, pupil, office.kept(request.text("asked"), FamilyRequests))
@@ -204,7 +204,7 @@ def _wish_form(office: Office, request: PageRequest, pupil: Pupil, name: str, ti
 
 
 def _arguments(
-    office: Office, session: Session, view: WorkspaceView, request: PageRequest, pupil: Pupil, name: str
+    office: Office, session: Session, view: WorkspaceView, request: PageRequest, pupil: Pupil, *, name: str
 ) -> dict[str, Any]:
     """Build the arguments of a family's request ``name``, such as erase or dispute, from the form.
 

@@ -130,8 +130,8 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
     typed = typed_in(request)
     path = _path_in(request)
     if kind not in _offered_kinds(office) or received.pupil is None:
-        return _review_page(office, request, received, received.kind, received.typed)
-    form = partial(_review_page, office, request, received, kind, typed)
+        return _review_page(office, request, received, kind=received.kind, typed=received.typed)
+    form = partial(_review_page, office, request, received, kind=kind, typed=typed)
     if request.text("change") or not request.text("seen"):
         return form(is_unseen=not request.text("change"))
     session = yield say("Contacting the server")
@@ -139,7 +139,7 @@ def review_proposal(office: Office, request: PageRequest, received: ReceivedProp
     try:
         draft = draft_proposal(session, received, kind, typed, title)
     except ListRefused as error:
-        return form(error)
+        return form(error=error)
     shown = SigningTexts(
         title=title,
         back=PAGE,
@@ -158,10 +158,10 @@ def _review_page(
     office: Office,
     request: PageRequest,
     received: ReceivedProposal,
+    *,
     kind: str,
     typed: Mapping[str, str],
     error: ListRefused | None = None,
-    *,
     is_unseen: bool = False,
 ) -> Page:
     view = office.view()

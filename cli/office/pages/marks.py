@@ -173,7 +173,12 @@ def _propose_marks(office: Office, session: Session, column: MarkColumn) -> Answ
         *((office.name_of(pupil), "", mark_text(record.fields)) for pupil, record in listed.new),
     ]
     return _propose_list(
-        office, session, shown, listed, rows, [correction.new[0] for _, correction in corrections]
+        office,
+        session,
+        shown,
+        listed,
+        rows=rows,
+        corrections=[correction.new[0] for _, correction in corrections],
     )
 
 
@@ -204,6 +209,7 @@ def _propose_list(
     session: Session,
     shown: SigningTexts,
     listed: TypedList,
+    *,
     rows: Sequence[Row],
     corrections: Sequence[Record] = (),
 ) -> Answer:
@@ -219,7 +225,7 @@ def _propose_list(
     if not listed.is_checked:
         notes.append(say("The server is not responding. It will check the record once it has been sent."))
     sign = partial(record_typed, records=records, title=shown.title)
-    return propose(office, session, shown, records, sign, rows, notes)
+    return propose(office, session, shown, records, sign, rows=rows, notes=notes)
 
 
 def _by_text(findings: Iterable[tuple[Pupil, str]]) -> list[str]:
@@ -262,7 +268,7 @@ def add_achievement(office: Office, request: PageRequest) -> Job:
     rows = [
         (office.name_of(pupil), "", line_about(record, session.record_schema)) for pupil, record in listed.new
     ]
-    return _propose_list(office, session, shown, listed, rows)
+    return _propose_list(office, session, shown, listed, rows=rows)
 
 
 def _achievement_page(

@@ -261,7 +261,9 @@ def _propose_steps(
         for (pupil, step), draft in zip(pairs, drafts, strict=True)
     ]
     notes = _doubts(year, [pupil for pupil, _ in pairs])
-    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows, notes)
+    return propose(
+        office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows=rows, notes=notes
+    )
 
 
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:
@@ -318,7 +320,9 @@ def _propose_newcomers(
         for child in enrolment.chosen
     ]
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
-    return propose(office, session, shown, plan.records, _sign_and_save_draft(office, sign), table, notes)
+    return propose(
+        office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows=table, notes=notes
+    )
 
 
 def _enrolment_text(cells: Mapping[str, str], local_id: str) -> str:

@@ -64,7 +64,7 @@ def make_for_class(office: Office, request: PageRequest, school_class: SchoolCla
     here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
     missing = without_slip(session.store, here, session.now().date())
     back = f"class/{request.text('class')}"
-    return _make_and_print(office, session, missing, say("Slips: {name}", school_class.name), back)
+    return _make_and_print(office, session, missing, title=say("Slips: {name}", school_class.name), back=back)
 
 
 @routes.form("pupils/{pupil}/slip", pupil_in, task="act_for_family")
@@ -90,7 +90,15 @@ def make_for_pupil(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         rights = [(slip["holder"], slip["scope"]) for slip in ended]
         sort = next((name for name, right in SORTS.items() if right in rights), "second")
         stopped = [say("The old slip {number} no longer works.", slip["number"]) for slip in ended]
-    return _make_and_print(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
+    return _make_and_print(
+        office,
+        session,
+        [pupil],
+        title=say("A slip for {name}", pupil.name),
+        back=own,
+        sort=sort,
+        stopped=stopped,
+    )
 
 
 @routes.get("pupils/{pupil}/slip/renamed", pupil_in, task="act_for_family")
@@ -107,6 +115,7 @@ def _make_and_print(
     office: Office,
     session: Session,
     pupils: Sequence[Pupil],
+    *,
     title: str,
     back: str,
     sort: str = "",

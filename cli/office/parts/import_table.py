@@ -136,7 +136,9 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
             is_plain = not is_doubt and not (child and (child.has_tick or child.text))
             plain_rows += is_plain and row not in layout.lines.skipped
             if shows_all or not is_plain or plain_rows <= FIRST_ROWS:
-                shown.append(_sheet_row(preview, table, row, cells, questions.get(row, ""), child))
+                shown.append(
+                    _sheet_row(preview, table, row, cells, question=questions.get(row, ""), child=child)
+                )
         tables.append(
             SheetTable(
                 layout=layout,
@@ -169,6 +171,7 @@ def _sheet_row(
     table: TableReading,
     row: int,
     cells: CellVerdicts,
+    *,
     question: str,
     child: ListedChild | None,
 ) -> SheetRow:

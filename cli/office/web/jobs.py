@@ -70,7 +70,7 @@ class Work:
 def _answer_of(do: Callable[[Work], Answer], work: Work) -> Answer:
     try:
         return do(work)
-    except Exception as error:  # any error: the page describes it, and the user can go on
+    except Exception as error:  # noqa: BLE001 - the page describes the error, and the user can go on
         return page_about(error)
 
 

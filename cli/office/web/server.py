@@ -104,7 +104,7 @@ class Server:
             try:
                 self.office.lock_if_idle()
                 self.sender.send_when_due()
-            except Exception as error:  # any error, because without this loop nothing is locked or sent
+            except Exception as error:  # noqa: BLE001 - without this loop nothing is locked or sent
                 self.office.note_fault(error)
 
     async def start(self) -> tuple[web.AppRunner, str]:
@@ -347,7 +347,7 @@ def _run_screen(route: Route, office: Office, request: PageRequest) -> Answer:
     try:
         use_wording(WORDING[office.sort])
         return route.run(office, request)
-    except Exception as error:  # any error: the page describes it, and the user can go on
+    except Exception as error:  # noqa: BLE001 - the page describes the error, and the user can go on
         return page_about(error)
 
 

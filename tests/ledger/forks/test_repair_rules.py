@@ -362,7 +362,7 @@ def test_the_reading_order_is_the_same_whatever_arrived_first(
 def test_the_reading_order_skips_a_leaf_without_an_entry() -> None:
     assert reading_order([[(b"a", b"1"), (b"b", None)], [(b"a", b"1"), (b"c", b"2")]]) == [
         ReadEntry(0, b"1"),
-        ReadEntry(1, b"2", True),
+        ReadEntry(1, b"2", is_contested=True),
     ]
     assert reading_order([]) == []
 

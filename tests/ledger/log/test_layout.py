@@ -15,8 +15,8 @@ from tests.support.damaged_bytes import accepted, spoiled
 
 BRANCH = "ab" * 32
 PATHS = {
-    "roster/1.json": RosterPath(1, False),
-    "roster/9999.note": RosterPath(9999, True),
+    "roster/1.json": RosterPath(1, is_note=False),
+    "roster/9999.note": RosterPath(9999, is_note=True),
     "log/sport/1/checkpoint": LogPath("sport", 1, "", "checkpoint"),
     "log/a.b-c/9999/checkpoint.certified": LogPath("a.b-c", 9999, "", "checkpoint.certified"),
     "log/sport/1/certified/2": LogPath("sport", 1, "", "certified/2"),

@@ -280,7 +280,11 @@ def test_a_row_goes_only_to_a_pupil_who_agrees_with_all_its_cells(data: st.DataO
     true = dict[str, dict[str, str]]()
     for at in range(3):
         name, group, unit = (data.draw(st.sampled_from(CELLS[key])) for key in ("name", "class", "org_id"))
-        pupils.append(KnownPupil(f"p{at}", name, ((YEAR, group),), unit, False, group[0], f"U{at}"))
+        pupils.append(
+            KnownPupil(
+                f"p{at}", name, ((YEAR, group),), unit, has_left=False, level=group[0], second_number=f"U{at}"
+            )
+        )
         true[f"p{at}"] = dict(zip(CELLS, (name, f"p{at}", f"U{at}", group, *group, unit), strict=True))
     columns = ["name", *data.draw(st.lists(st.sampled_from(list(CELLS)[1:]), unique=True))]
     changes = st.sampled_from([(key, text) for key in columns for text in (*CELLS[key], "", "-")])

@@ -74,7 +74,7 @@ class ClerksAtWork(RuleBasedStateMachine):
         answer_locally(self.patch, self.node, {name: key(f"district {name}") for name in CLERKS})
         self.clerks = [clerk_of(self.agency, self.folder / name, name) for name in CLERKS]
         for child in range(len(CLERKS)):
-            self.enrol(child, "", "new", "2024-09", True, ("", 0))
+            self.enrol(child, "", "new", "2024-09", is_another=True, way=("", 0))
 
     # What is typed.
 

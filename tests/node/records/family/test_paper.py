@@ -882,7 +882,7 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
         request=request_value(asked_by(key("district clerk"), "slip", slip)),
     )
     tags = seed("a pseudonym")[:8], seed("an identity")[:8]
-    body = StoredBody(strange.hash, 0, strange.owner_part, strange.shown_part, *tags, True, ())
+    body = StoredBody(strange.hash, 0, strange.owner_part, strange.shown_part, *tags, is_new=True)
     entry = StoredEntry(entry_id=seed("rejected"), place=Place(1, 900), records=[body])
     with school.node.records.requests.access.database.transaction():
         school.node.stores.bodies.put([entry])

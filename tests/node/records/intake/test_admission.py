@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from ledger import codec, crypto
 from ledger.crypto import sealing_public_key
 from ledger.entry import DOMAIN, Entry, parse_header, records_root
-from ledger.errors import StoreError
+from ledger.errors import Malformed, StoreError
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Basis, Record, make_record, padding_hashes
@@ -435,7 +435,7 @@ _SPOILED = settings(suppress_health_check=[HealthCheck.function_scoped_fixture, 
 def _encodable(value: object) -> bytes | None:
     try:
         return codec.encode(value)
-    except Exception:
+    except Malformed:
         return None
 
 
@@ -460,7 +460,7 @@ def test_a_record_of_garbage_fields_is_a_client_error(local: LocalAgency, fields
         for supersedes in (None, records_of("anna")[2].hash):
             try:
                 spoiled = _record(kind, fields, supersedes)
-            except Exception:  # no canonical form: it cannot be signed at all
+            except Malformed:  # no canonical form: it cannot be signed at all
                 return
             [response] = local.post(local.agency.seal(local.agency.entry([spoiled])))
             assert 400 <= response.status < 500

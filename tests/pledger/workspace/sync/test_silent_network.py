@@ -25,7 +25,7 @@ def swallowing(new_clerk: Clerk) -> Iterator[Clerk]:
     listening = socket.create_server(("127.0.0.1", district.port), backlog=0)
     waiting = [socket.socket() for _ in range(4)]
     for pending in waiting:
-        pending.setblocking(False)
+        pending.settimeout(0)
         pending.connect_ex(("127.0.0.1", district.port))
     yield new_clerk
     for connection in (listening, *waiting):
