@@ -151,15 +151,15 @@ def passphrase(
     is_stored = not files and read_stored_passphrase(directory) is not None
     if is_stored:
         store_passphrase(directory, new)
-    output.show(
-        {"changed": list(map(str, changed))},
-        *(f"changed {path}" for path in changed),
-        "  next: replace the other copies of this file"
-        if plan.is_root
-        else f"  next: make a backup, and restart the node: {NodeCommands(directory).restart}"
-        if is_stored
-        else "  next: save it in /var/lib/pledger/AGENCY.passphrase, restart the service and make a backup",
-    )
+    if plan.is_root:
+        advice = "  next: replace the other copies of this file"
+    elif is_stored:
+        advice = f"  next: make a backup, and restart the node: {NodeCommands(directory).restart}"
+    else:
+        advice = (
+            "  next: save it in /var/lib/pledger/AGENCY.passphrase, restart the service and make a backup"
+        )
+    output.show({"changed": list(map(str, changed))}, *(f"changed {path}" for path in changed), advice)
 
 
 @command(

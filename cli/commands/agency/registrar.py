@@ -487,29 +487,46 @@ def _list_grants(
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if directory:
         _warn_of_keys(directory, authority)
-    rows = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
-    rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
-    if school and not (rows := [row for row in rows if school in str(row[1] or "").split(", ")]):
-        raise _no_grant_error(school)
-    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
-    table_rows = [["" if cell is None else cell for cell in row] for row in rows]
+    rows = _staff_rows(authority, role_of)
+    if school:
+        rows = _rows_of_school(rows, school)
     narrow = [widening for widening in narrow if school in (None, widening.wider.scope.unit)]
-    output.show(
-        {
-            "agency": target.agency,
-            "staff": [dict(zip(columns, row, strict=True)) for row in rows],
-            "too_narrow": list(map(_widening_value, narrow)),
-        },
-        Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=table_rows)
-        if rows
-        else say(
-            "{agency} has not granted rights to any staff yet. To add staff, run pledger invite",
-            target.agency,
-        ),
-        *_narrow_parts(narrow),
-    )
+    _show_grants(target.agency, rows, narrow)
     if agency:
         _advise_widening(narrow, agency.path, url, passphrase_file, school)
+
+
+def _staff_rows(authority: Authority, role_of: RoleOf) -> list[list[object]]:
+    """Return a row for each grant, and for each key that was revoked without a grant."""
+    granted = [row for key in authority.grants for row in _grant_rows(authority, key, role_of)]
+    revoked = [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
+    return granted + revoked
+
+
+def _rows_of_school(rows: Sequence[list[object]], school: str) -> list[list[object]]:
+    """Return the rows of the grants at a school; raise an error if there are none."""
+    found = [row for row in rows if school in str(row[1] or "").split(", ")]
+    if not found:
+        raise _no_grant_error(school)
+    return found
+
+
+def _show_grants(agency: str, rows: Sequence[list[object]], narrow: Sequence[Widening]) -> None:
+    columns = ["key", "school", "role", "from", "until", "granted_at", "revoked_at"]
+    value = {
+        "agency": agency,
+        "staff": [dict(zip(columns, row, strict=True)) for row in rows],
+        "too_narrow": list(map(_widening_value, narrow)),
+    }
+    staff: Table | str
+    if rows:
+        cells = [["" if cell is None else cell for cell in row] for row in rows]
+        staff = Table(columns=headings([*columns[:3], "valid_from", *columns[4:]]), rows=cells)
+    else:
+        staff = say(
+            "{agency} has not granted rights to any staff yet. To add staff, run pledger invite", agency
+        )
+    output.show(value, staff, *_narrow_parts(narrow))
 
 
 def _warn_of_keys(directory: Path, authority: Authority) -> None:

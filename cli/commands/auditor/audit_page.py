@@ -35,8 +35,10 @@ from pledger.look.style import templates
 
 BARS_MAX = 36
 """Maximum number of bars in a log's growth chart, not counting the last bar of each era."""
-WIDTH, HEIGHT = 144, 36
-"""Size of that picture, in its own units."""
+WIDTH = 144
+"""Width of that chart, in its own units."""
+HEIGHT = 36
+"""Height of that chart, in the same units."""
 ROWS_MAX = 200
 """Maximum number of problems, of notes, and of one agency's grants that the page lists."""
 _LAST_DAY = day_number(datetime.date.max)

@@ -84,9 +84,9 @@ def watch(
         time.sleep(pause_s)
         found = run(found)
     weights = {seen.weight for seen in found.observations}
-    output.finish(
-        output.FAILED if "alarm" in weights else output.INCOMPLETE if "doubt" in weights else output.DONE
-    )
+    if "alarm" in weights:
+        output.finish(output.FAILED)
+    output.finish(output.INCOMPLETE if "doubt" in weights else output.DONE)
 
 
 def _run_round(

@@ -70,7 +70,10 @@ def run_and_report(
     dry_run = options.dry_run
     run = run_feed(session, source, confirmed=confirmed, dry_run=dry_run)
     errors = [*run.added.errors, *run.corrected.errors]
-    code = output.REFUSED if run.is_held else output.INCOMPLETE if run.cases else output.DONE
+    if run.is_held:
+        code = output.REFUSED
+    else:
+        code = output.INCOMPLETE if run.cases else output.DONE
     code = max([code, *(output.judge_error(error)[0] for error in errors)])
     output.show({**_value(run), "source": source.name, "exit_code": code}, *_parts(run, dry_run=dry_run))
     for error in errors:

@@ -439,9 +439,12 @@ def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | Non
 
 def _use_of_key(authority: Authority, key: bytes) -> str | None:
     """Return the purpose that a key has or had at an agency, such as staff, root or registrar."""
+    if use := authority.uses.get(key):
+        return use
+    if key in authority.grants:
+        return "staff"
     roots = {roster.agencies.get(authority.origin.agency) for roster in authority.rosters.values()}
-    use = "staff" if key in authority.grants else "root" if key in roots else None
-    return authority.uses.get(key) or use
+    return "root" if key in roots else None
 
 
 COMMANDS = [show_command, log_command, prove_command]

@@ -118,18 +118,13 @@ def join(
             "choose only one way to join: as staff (--school or --issuer), as an agency (--agency), or as "
             "the holder of the recovery key (--recovery)"
         )
-    if target and (invitation or typed["keys_to"] or not recovery):
-        raise Usage(
-            "-o only makes a recovery key: give it with --recovery, and without an invitation or --keys-to"
-        )
     if target:
-        refuse_options(["home", "node_passphrase_file", "wait"], "-o")
+        _check_only_key_is_made(invitation, typed["keys_to"], recovery=recovery)
     if recovery_passphrase_file and not recovery:
         raise Usage(
             "{option} applies only with {flag}", option="--recovery-passphrase-file", flag="--recovery"
         )
-    is_unfinished = is_present(typed["directory"] / REQUEST_FILE)
-    if is_staff or not (is_agency or recovery or is_unfinished or is_typed("directory")):
+    if is_staff or not (is_agency or recovery or _is_agency_implied(typed["directory"])):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
         return
     from cli.commands.agency.new_agency import AgencyOptions
@@ -153,6 +148,20 @@ def join(
     else:
         parsed = parse_invitation(invitation) if invitation else None
         join_dialog.join_as_agency(parsed, AgencyOptions(**typed), admission)
+
+
+def _check_only_key_is_made(invitation: str, keys_to: Path | None, *, recovery: bool) -> None:
+    """Raise `Usage` if ``-o`` comes with arguments for anything but making a recovery key."""
+    if invitation or keys_to or not recovery:
+        raise Usage(
+            "-o only makes a recovery key: give it with --recovery, and without an invitation or --keys-to"
+        )
+    refuse_options(["home", "node_passphrase_file", "wait"], "-o")
+
+
+def _is_agency_implied(directory: Path) -> bool:
+    """Return whether an agency's folder has an unfinished application, or the user has named the folder."""
+    return is_present(directory / REQUEST_FILE) or is_typed("directory")
 
 
 def _join_as_staff(

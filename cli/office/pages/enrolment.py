@@ -123,7 +123,8 @@ def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
     """
     known = last_notice(office.view())
     file = request.files.get("notice")
-    text_hash = file.sha256 if file else known[0] if known else b""
+    last_hash = known[0] if known else b""
+    text_hash = file.sha256 if file else last_hash
     with suppress(ValueError):
         shown_on = datetime.date.fromisoformat(request.text("shown_on"))
         if request.text("is_model") and not file and shown_on <= office.today:

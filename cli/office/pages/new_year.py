@@ -230,21 +230,8 @@ def _propose_steps(
     office: Office, session: Session, shown: SigningTexts, year: YearDraft, *, are_leaving: bool
 ) -> Answer:
     """Show for signing the new school year's records that are due, for leavers or for pupils who stay."""
-    pairs = [
-        (pupil, step)
-        for pupil, step in _with_steps(session.register, year)
-        if bool(step.exit_type) == are_leaving and year.day_of(pupil) <= office.today.isoformat()
-    ]
-    drafts = list[Draft]()
-    faults = list[str]()
-    writer = session.writer()
-    for pupil, step in pairs:
-        if fault := year.order_fault(pupil):
-            faults.append(f"{pupil.name}: {translated(fault)}")
-        try:
-            drafts.append(_draft_step(writer, pupil, step, year.day_of(pupil)))
-        except ListRefused as error:
-            faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
+    pairs = _due_steps(office, session, year, are_leaving=are_leaving)
+    drafts, faults = _draft_steps(session, year, pairs)
     if faults:
         return refuse(*faults)
     if not are_leaving and flush_outbox(session) and not session.outbox.waiting():
@@ -264,6 +251,34 @@ def _propose_steps(
     return propose(
         office, session, shown, plan.records, _sign_and_save_draft(office, sign), rows=rows, notes=notes
     )
+
+
+def _due_steps(
+    office: Office, session: Session, year: YearDraft, *, are_leaving: bool
+) -> list[tuple[Pupil, Step]]:
+    """Return the leavers, or else the pupils who stay, whose step is due today or earlier."""
+    return [
+        (pupil, step)
+        for pupil, step in _with_steps(session.register, year)
+        if bool(step.exit_type) == are_leaving and year.day_of(pupil) <= office.today.isoformat()
+    ]
+
+
+def _draft_steps(
+    session: Session, year: YearDraft, pairs: Sequence[tuple[Pupil, Step]]
+) -> tuple[list[Draft], list[str]]:
+    """Return the drafts of the pupils' steps, and a line for each fault that prevents signing."""
+    drafts = list[Draft]()
+    faults = list[str]()
+    writer = session.writer()
+    for pupil, step in pairs:
+        if fault := year.order_fault(pupil):
+            faults.append(f"{pupil.name}: {translated(fault)}")
+        try:
+            drafts.append(_draft_step(writer, pupil, step, year.day_of(pupil)))
+        except ListRefused as error:
+            faults += [f"{pupil.name}: {problem_text(problem)}" for problem in error.problems]
+    return drafts, faults
 
 
 def _doubts(year: YearDraft, pupils: Sequence[Pupil]) -> list[str]:

@@ -137,8 +137,10 @@ def _is_typed(summary: EntrySummary) -> bool:
 
 def _signer_of(view: WorkspaceView, author: bytes) -> str:
     """Return the name of the colleague with the key ``author``; an empty text for the user's key."""
+    if author == view.own_key:
+        return ""
     colleague = view.colleagues.called(author)
-    return "" if author == view.own_key else colleague.name if colleague else say("somebody else")
+    return colleague.name if colleague else say("somebody else")
 
 
 def refusal_of(reason: str) -> Refusal:

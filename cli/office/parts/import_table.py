@@ -163,7 +163,9 @@ def _heading(layout: Layout, column: Column, suggested: Answers) -> Heading:
 def _sort_of(column: Column) -> str:
     if column.meaning in (*NAME_FIELDS, *NUMBERS):
         return "who"
-    return "take" if column.meaning in (VALUE, "result", PLACE) else "says" if column.meaning else "not"
+    if column.meaning in (VALUE, "result", PLACE):
+        return "take"
+    return "says" if column.meaning else "not"
 
 
 def _sheet_row(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import date
 
 from cli.office.parts.fields import line_about
 from cli.office.web.state import Office
@@ -11,7 +12,7 @@ from ledger.records.record import Record
 from ledger.schema.record_types import RecordSchema
 from pledger.drafts.names import sort_key
 from pledger.spoken import spoken
-from pledger.workspace.model.gradebook import DUE, given_mark, is_term_mark, stay_on
+from pledger.workspace.model.gradebook import DUE, Gradebook, given_mark, is_term_mark, stay_on
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.reports.gaps import Gap, Reason, achievement_kinds_of, find_gaps
 
@@ -58,24 +59,16 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
     book = view.gradebook_around(pupil, year)
     records = [held.record for held in view.in_year([pupil], year)[pupil.pseudonym]]
     marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
-    missing = set[tuple[str, str]]()
-    for end in book.term_ends():
-        stay = stay_on(pupil, end.day) if office.today >= end.day - DUE else None
-        found = book.of_class(stay.school_class, end) if stay else None
-        rows = [row for row in found.pupils if row.pupil == pupil] if found else []
-        missing |= {(subject, found.term) for row in rows for subject in row.missing if found}
+    missing = _missing_marks(book, pupil, office.today)
     last = stay_on(pupil, book.last_day("year"))
     usual = book.terms_of(last.school_class) if last else []
+    marked_terms = sorted({"year", *(term for _, term in marks)}, key=_term_order)
     return ReportCard(
         pupil=pupil,
         class_name=last.school_class.name if last else "",
         year=year,
-        terms=[*dict.fromkeys([*usual, *sorted({"year", *(term for _, term in marks)}, key=_term_order)])],
-        marks={
-            subject: {term: record for (name, term), record in marks.items() if name == subject}
-            for subject in dict.fromkeys([*book.subjects, *book.listed, *(subject for subject, _ in marks)])
-            if any(name == subject for name, _ in (*marks, *missing))
-        },
+        terms=[*dict.fromkeys([*usual, *marked_terms])],
+        marks=_by_subject(book, marks, missing),
         missing=frozenset(missing),
         attendance={
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
@@ -83,6 +76,36 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
         others=achievements_among(records, view.record_schema),
         gaps=find_gaps(view, [pupil], (*MARKS_AND_DAYS, *achievement_kinds_of(view.record_schema)), year),
     )
+
+
+def _missing_marks(book: Gradebook, pupil: Pupil, today: date) -> set[tuple[str, str]]:
+    """Return subject and term of each mark that is due, and that the pupil lacks."""
+    missing = set[tuple[str, str]]()
+    for end in book.term_ends():
+        if today < end.day - DUE:
+            continue
+        stay = stay_on(pupil, end.day)
+        class_marks = book.of_class(stay.school_class, end) if stay else None
+        if class_marks is None:
+            continue
+        for row in class_marks.pupils:
+            if row.pupil == pupil:
+                missing.update((subject, class_marks.term) for subject in row.missing)
+    return missing
+
+
+def _by_subject(
+    book: Gradebook, marks: Mapping[tuple[str, str], Record], missing: set[tuple[str, str]]
+) -> dict[str, dict[str, Record]]:
+    """Return the marks by subject and term, for each subject with a given or a missing mark.
+
+    The gradebook's subjects come first, in its order.
+    """
+    shown = {subject for subject, _ in (*marks, *missing)}
+    rows = {subject: dict[str, Record]() for subject in (*book.subjects, *book.listed) if subject in shown}
+    for (subject, term), record in marks.items():
+        rows.setdefault(subject, {})[term] = record
+    return rows
 
 
 def gaps_of(cards: Iterable[ReportCard]) -> list[Gap]:

@@ -244,17 +244,28 @@ class Server:
             form.answer.set_result(await self._run_route(route, request, None if route.is_free else filled))
         answer = await form.answer if form.answer else None
         if isinstance(answer, GoTo):
-            name = form.page.partition("?again=")[2]
-            again = office.kept(name, BackToForm)
-            if again and again.form and again.form.action == form.action:
-                office.forget(name)  # the form was handled, so Back must not show the typed values again
+            self._forget_typed_values(form)
             return answer
         form.answer = None  # nothing was done, so the form can be changed and sent again
         if answer is None or not self._is_form_valid(route, form):
             return BackToForm(form=filled, was_locked=True)
+        return self._redirect_to_page(route, answer)
+
+    def _forget_typed_values(self, form: ShownForm) -> None:
+        """Drop what was typed into a form that has been handled, so that Back does not show it again."""
+        name = form.page.partition("?again=")[2]
+        again = self.office.kept(name, BackToForm)
+        if again and again.form and again.form.action == form.action:
+            self.office.forget(name)
+
+    def _redirect_to_page(self, route: Route, answer: Answer) -> Answer:
+        """Return a redirect to the page that answers a form; return any other answer unchanged.
+
+        A browser stores the values of a form, also a passphrase, with a page that answers the form directly.
+        """
+        office = self.office
         is_error_page = isinstance(answer, BackToForm) and answer.form is None
         if is_error_page or (isinstance(answer, Page) and answer is not ENDED):
-            # Redirect: a browser stores the values of a form, also a passphrase, with a page that answers it.
             is_free = route.is_free and not office.is_open
             shown = Route(path="after", screen=lambda *_: answer, is_free=is_free, needs_node=False)
             return GoTo(f"after/{office.keep(shown)}")
