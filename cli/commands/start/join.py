@@ -124,7 +124,8 @@ def join(
         raise Usage(
             "{option} applies only with {flag}", option="--recovery-passphrase-file", flag="--recovery"
         )
-    if is_staff or not (is_agency or recovery or _is_agency_implied(typed["directory"])):
+    is_implied = _is_agency_implied(typed["directory"])
+    if is_staff or not (is_agency or recovery or is_implied):
         _join_as_staff(invitation, school, issuer, home, passphrase_file)
         return
     from cli.commands.agency.new_agency import AgencyOptions
