@@ -197,8 +197,7 @@ class PortfolioIndex:
         pairs = b"".join(pseudonym + identity for pseudonym, identity in sorted(tags))
         found = dict[bytes, list[Body]]()
         for identity, number, sealed in self._database.rows(_HELD_BODIES, (pairs,)):
-            if number is not None and isinstance(
-                body := open_body(self._database, self._keys, number, sealed), Body
-            ):
+            body = None if number is None else open_body(self._database, self._keys, number, sealed)
+            if isinstance(body, Body):
                 found.setdefault(identity, []).append(body)
         return found

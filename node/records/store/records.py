@@ -352,8 +352,6 @@ class BodyStore:
     def _open_body(self, place: int) -> Body | KeyAbsence:
         """Return the decrypted body at a place, or the reason why there is none."""
         row = self._database.row("SELECT data_key, sealed FROM record WHERE place = ?", (place,))
-        return (
-            KeyAbsence.MISSING
-            if row is None or row[0] is None
-            else open_body(self._database, self._keys, row[0], row[1])
-        )
+        if row is None or row[0] is None:
+            return KeyAbsence.MISSING
+        return open_body(self._database, self._keys, row[0], row[1])
