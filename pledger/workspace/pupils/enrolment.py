@@ -29,8 +29,8 @@ from pledger.drafts.names import is_named, level_in, loose, usual_spelling
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
+from pledger.workspace.model.local_ids import id_in_class
 from pledger.workspace.model.pupil import (
-    CLASS_CHARS_MAX,
     LEVEL,
     Namesakes,
     Pupil,
@@ -255,7 +255,9 @@ class _ChildFinder:
             for pupil in (*register.withdrawn, *before)
             if pupil.pseudonym not in pseudonyms
         }
-        self._similar = SimilarIds(register.pupils)
+        self._similar = SimilarIds(
+            pupil.local_id for pupil in register.pupils.values() if not pupil.is_former
+        )
         self._namesakes = Namesakes(register.pupils.values())
         self._seen = set[str]()
         self._last_numbers: dict[str, int] = {}
@@ -303,7 +305,7 @@ class _ChildFinder:
         """
         for pupil in self._namesakes.called(name):
             is_classmate = pupil.is_enrolled and loose(pupil.class_name) == loose(class_name)
-            is_other = pupil.alias_of or (has_number and pupil.second_number)
+            is_other = pupil.is_former or pupil.alias_of or (has_number and pupil.second_number)
             if is_classmate and is_named(pupil.name, name) and not is_other:
                 self._found_by_name.add(pupil.local_id)
                 return pupil
@@ -359,11 +361,7 @@ class _ChildFinder:
 
         The family's slips from the first stay must not open the new records.
         """
-        pupil = Pupil(
-            local_id=known.local_id,
-            pseudonym=self._pseudonym_for(known.local_id, known.name),
-            name=known.name,
-        ).with_second_number(known.second_number)
+        pupil = self._new_line(known.local_id, known.name).with_second_number(known.second_number)
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
         last_day = known.left_on
         if "" < row.cells.get("date", "") < last_day:
@@ -387,7 +385,7 @@ class _ChildFinder:
         if fault:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
         try:
-            pupil = Pupil(local_id=local_id, pseudonym=self._pseudonym_for(local_id, name), name=name)
+            pupil = self._new_line(local_id, name)
         except Malformed as error:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=str(error))
         row = row._replace(cells={**row.cells, LOCAL_ID: local_id})
@@ -434,11 +432,14 @@ class _ChildFinder:
     def _next_id(self, class_name: str) -> str:
         """Return the next free local id in a class, for lists without local ids."""
         number = self._last_numbers.get(class_name, 1)
-        stem = re.sub(r"^\W+", "", class_name)[:CLASS_CHARS_MAX]  # every id with # in front would be a fault
-        while self._similar.fault(local_id := f"{stem}-{number:03}"):
+        while self._similar.fault(local_id := id_in_class(class_name, number)):
             number += 1
         self._last_numbers[class_name] = number
         return local_id
+
+    def _new_line(self, local_id: str, name: str) -> Pupil:
+        pseudonym = self._pseudonym_for(local_id, name)
+        return Pupil(local_id=local_id, pseudonym=pseudonym, name=name, id_holder=b"")
 
     def _pseudonym_for(self, local_id: str, name: str) -> bytes:
         """Return the pseudonym for a child: new, or from a refused or withdrawn enrolment.

@@ -18,6 +18,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import is_named, level_in, loose
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Row
 from pledger.errors import Usage
+from pledger.workspace.model.local_ids import is_id_in_class
 from pledger.workspace.model.pupil import Pupil, class_fault
 from pledger.workspace.pupils.class_moves import level_to_type, next_class
 from pledger.workspace.store.encrypted import SealedStore, SealedValue
@@ -270,7 +271,7 @@ def _is_enrolled_as(child: ExpectedChild, pupil: Pupil) -> bool:
 
     A pupil who was added by hand has a generated local id, so name and class are compared instead.
     """
-    if child.local_id and not pupil.local_id.startswith(f"{pupil.class_name}-"):
+    if child.local_id and not is_id_in_class(pupil.local_id, pupil.class_name):
         return child.local_id == pupil.local_id and is_named(pupil.name, child.name)
     return loose(pupil.class_name) == loose(child.class_name) and is_named(pupil.name, child.name)
 

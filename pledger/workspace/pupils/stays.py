@@ -34,7 +34,7 @@ def joinable_stays(pupils: Mapping[str, Pupil], later: Pupil) -> list[Pupil]:
 
     These pupils left before ``later`` came, and are not linked yet.
     """
-    first_day = later.first_enrolment.day if later.first_enrolment else ""
+    first_day = later.first_day
     taken = {pupil.pseudonym for pupil in (later, *earlier_stays(pupils, later))}
     return [
         pupil for pupil in pupils.values() if "" < pupil.left_on <= first_day and pupil.pseudonym not in taken

@@ -573,3 +573,11 @@ def test_the_manuals_recipe_for_psql_runs_against_postgresql(
     assert run_recipe() == 6
     school.meet()
     assert len(live_records(school.clerk, "subject_result")) == 120 and school.value("M-002") == "2"
+
+
+def test_a_pupil_is_found_whose_id_looks_like_that_of_a_former_stay(school: School) -> None:
+    local_id = "M-001 (2011-05-06)"
+    header = "local_id;name;class;class_level;entry_type;date"
+    school.clerk.enrol(roster=f"{header}\n{local_id};Ivo Storey;7а;7;new;2026-09-01\n")
+    school.lines([mark(local_id, "5"), mark("M-001", "3")])
+    assert (school.value(local_id), school.value("M-001")) == ("5", "3")
