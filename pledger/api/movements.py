@@ -12,7 +12,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.facts import SOURCE
 from pledger.drafts.rows import LOCAL_ID, Draft, Row
 from pledger.errors import CellProblem
-from pledger.workspace.model.pupil import Pupil
+from pledger.workspace.model.pupil import Departure, Pupil
 from pledger.workspace.pupils.class_moves import UNUSUAL_MOVE, draft_move, is_unusual
 from pledger.workspace.pupils.enrolment import draft_leaving
 from pledger.workspace.recording.checks import PUPIL_LEFT
@@ -69,7 +69,7 @@ def draft_leavings(session: Session, local_ids: Sequence[str], exit_type: str, d
         if not pupil.left:
             draft = draft_leaving(writer, pupil, {"exit_type": exit_type, "date": day})
             drafted.drafts.append(_numbered(draft, row))
-        elif pupil.left != f"{day}, {exit_type}":
+        elif pupil.departure != Departure(day, exit_type):
             drafted.problems.append(_has_left(row, pupil))
     return drafted
 

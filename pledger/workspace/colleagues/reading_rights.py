@@ -17,7 +17,7 @@ from ledger.schema.record_types import RecordSchema
 from ledger.schema.vocabulary import Scope
 from pledger.protocol.signed_request import StaffKey
 from pledger.workspace.colleagues.file import ColleagueFile, PupilsUse
-from pledger.workspace.model.pupil import Movement, Pupil
+from pledger.workspace.model.pupil import Departure, Movement, Pupil
 from pledger.workspace.store.index import RecordIndex
 from pledger.workspace.store.outbox import OutboxEntry
 from pledger.workspace.sync.own_rights import scopes_of
@@ -108,7 +108,7 @@ def _without_slips(pupil: Pupil) -> Pupil:
 
 def _without_way_of_leaving(pupil: Pupil) -> Pupil:
     movements = (
-        Movement(record=movement.record, facts={"left": movement.day})
+        Movement(record=movement.record, facts={"left": str(Departure(movement.day))})
         if "left" in movement.facts
         else movement
         for movement in pupil.movements

@@ -219,7 +219,7 @@ def _steps_by_class(
 
 def _top_level(draft: YearDraft, pupils: Sequence[Pupil]) -> int:
     """Return the school's highest level, counting the pupils who left at the end of the old year."""
-    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left >= f"{draft.year}-05-01")
+    of_old_year = (pupil for pupil in pupils if pupil.is_here or pupil.left_on >= f"{draft.year}-05-01")
     return max((pupil.level_number for pupil in of_old_year), default=0)
 
 
