@@ -22,6 +22,7 @@ from ledger.errors import (
 from ledger.rules import RULES
 from ledger.sentence import Sentence
 from pledger.base.failures import Unforeseen
+from pledger.base.refusals import with_rule
 from pledger.base.system import as_typed
 from pledger.errors import (
     LINE_DOUBTS,
@@ -357,9 +358,9 @@ def advice_for_error(error: BaseException) -> Advice:
     return next((advice for kind, advice in _BY_ERROR.items() if isinstance(error, kind)), Advice())
 
 
-def advice_on(reason: str) -> str:
-    """Return the terminal's advice for a reason such as ``author.late: granted until …``, or else ""."""
-    return translated(advice_for_code(reason.partition(":")[0]).terminal)
+def advice_on(rule: str) -> str:
+    """Return the terminal's advice for a rule such as ``author.late``, or else ""."""
+    return translated(advice_for_code(rule).terminal)
 
 
 def destroy_reminder(asked: AnsweredQuery) -> str:
@@ -396,8 +397,7 @@ def problem_text(problem: CellProblem) -> str:
 def reason_text(problem: CellProblem) -> str:
     """Return a problem's reason, prefixed with the rule's name if a rule of the ledger is broken."""
     text = translated_under(problem.code, problem.text)
-    mark = f"{problem.code}: "
-    return mark + text.removeprefix(mark) if problem.code in RULES else text
+    return with_rule(problem.code, text) if problem.code in RULES else text
 
 
 def todo_text(problem: CellProblem) -> str:

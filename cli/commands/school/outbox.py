@@ -262,7 +262,7 @@ def list_command(session: Session) -> None:
         else []
     )
     todo += [
-        f"{entry.entry_id.hex()[:16]}: {advice}" for entry in entries if (advice := advice_on(entry.reason))
+        f"{entry.entry_id.hex()[:16]}: {advice}" for entry in entries if (advice := advice_on(entry.rule))
     ]
     if any(entry.state == "refused" for entry in entries):
         todo.append(say("to remove an entry that you no longer need: pledger outbox discard ENTRY"))
@@ -368,7 +368,7 @@ def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
         "certified": stored.is_certified,
         "cosigned": list(stored.cosigned),
         "reason": stored.reason,
-        "do": advice_on(stored.reason),
+        "do": advice_on(stored.rule),
         "waits": _waiting_time(stored),
         "records": [
             {"record": record.hash.hex(), "kind": record.kind, "from": stored.label_of(record.hash)}

@@ -11,6 +11,7 @@ from cli.wording.advice import advice_for_code
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
 from ledger.schema.record_types import is_withdrawal
+from pledger.base.refusals import parse_reason
 from pledger.i18n import say, say_label, translated, translated_under
 from pledger.protocol.messages import ReportedViolation
 from pledger.spoken import spoken
@@ -145,10 +146,10 @@ def _signer_of(view: WorkspaceView, author: bytes) -> str:
 
 def refusal_of(reason: str) -> Refusal:
     """Return the explanation for a reason such as ``author.late: granted until …``."""
-    code = reason.partition(":")[0]
-    advice = advice_for_code(code)
+    rule, text = parse_reason(translated(reason))
+    advice = advice_for_code(rule)
     return Refusal(
-        why=translated(advice.page_text) or translated(reason).removeprefix(f"{code}: "),
+        why=translated(advice.page_text) or text,
         todo=translated(advice.page_todo)
         or say("Discard this list, then type or import the corrected records."),
         is_worth_again=advice.is_worth_again,

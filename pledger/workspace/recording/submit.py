@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError
 from ledger.records.record import Record
+from pledger.base.refusals import parse_reason
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, WriterContext, draft_row, make_records
 from pledger.errors import CellProblem, ExistingRecord, ListRefused
 from pledger.i18n import say
@@ -187,7 +188,7 @@ def fetch_place_of(session: Session, record_hash: bytes, entry_id: bytes) -> tup
         if any(record.hash == record_hash for record in stored.records):
             entry_id = stored.entry_id
             if stored.state == "refused":
-                rule, _, text = stored.reason.partition(": ")
+                rule, text = parse_reason(stored.reason)
                 raise ListRefused([CellProblem(file=stored.label_of(record_hash), text=text, code=rule)])
     cards = session.require_cards()
     with session.client() as client:

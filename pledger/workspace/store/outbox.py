@@ -37,6 +37,7 @@ from ledger.records.record import Record, parse_record
 from ledger.schema.record_types import RecordSchema
 from ledger.sentence import pack, unpack
 from ledger.tlog.proof import parse_proof
+from pledger.base.refusals import parse_reason
 from pledger.errors import DamagedWorkspace, Usage
 from pledger.protocol.submission import Submission
 from pledger.workspace.model.pupil import Change, Pupil
@@ -96,6 +97,11 @@ class OutboxEntry:
     def is_certified(self) -> bool:
         """Whether a quorum of the agencies has cosigned the receipt's checkpoint."""
         return bool(self.cosigned)
+
+    @property
+    def rule(self) -> str:
+        """The name of the rule under which the entry was refused, or ""."""
+        return parse_reason(self.reason).rule
 
     @property
     def word(self) -> str:

@@ -70,7 +70,7 @@ def _own_among(keys: Iterable[StaffKey], session: Session) -> tuple[StaffKey, ..
 def refused_for_rights(outbox: Outbox) -> list[OutboxEntry]:
     """Return the entries that the node has refused only because the key had no rights."""
     entries = outbox.waiting(with_refused=True)
-    return [stored for stored in entries if stored.reason.partition(":")[0] in _WITHOUT_RIGHTS]
+    return [stored for stored in entries if stored.rule in _WITHOUT_RIGHTS]
 
 
 def last_day_of(rights: Iterable[StaffKey]) -> date | None:
