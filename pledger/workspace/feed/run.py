@@ -26,6 +26,7 @@ from dataclasses import dataclass, field, replace
 from ledger.records.record import Record
 from ledger.schema.vocabulary import FEED
 from ledger.sentence import pack
+from pledger.base.labels import Label, parse_label
 from pledger.drafts.rows import Draft
 from pledger.errors import CellProblem, UnreadableSource, Usage
 from pledger.imports.account import Account
@@ -310,7 +311,7 @@ def _own_records(
 ) -> tuple[dict[bytes, Record], list[Record]]:
     """Return the ``live`` records that a source may correct, by hash, and the records that came from it."""
     sources = {
-        record.hash: label.partition(" ")[0]
+        record.hash: parse_label(label).source
         for stored in entries
         for record, label in zip(stored.records, stored.labels, strict=True)
     }
@@ -325,7 +326,7 @@ def _drafts_by_digest(source: str, drafts: Sequence[Draft]) -> dict[bytes, Draft
     by_digest = dict[bytes, Draft]()
     for draft in drafts:
         digest = row_digest(draft.pseudonym, draft.kind, draft.fields)
-        by_digest[digest] = draft._replace(label=f"{source} row {draft.row}")
+        by_digest[digest] = draft._replace(label=str(Label(source, draft.row)))
     return by_digest
 
 

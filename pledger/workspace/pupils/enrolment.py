@@ -25,6 +25,7 @@ from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
 from ledger.schema.record_types import school_year
 from ledger.sentence import Sentence
+from pledger.base.labels import Label
 from pledger.drafts.names import is_named, level_in, loose, usual_spelling
 from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Draft, Row, SimilarIds, WriterContext, draft_row
 from pledger.errors import CellProblem, Usage
@@ -217,7 +218,7 @@ def _drafts(
             elif kind == "enrolment" and not any_year and draft.period < year:
                 problems.append(row.problem("date", earlier_year_fault(year)))
             else:
-                drafts.append(draft._replace(label=f"{draft.label} {kind}"))
+                drafts.append(draft._replace(label=str(Label(draft.file, draft.row, kind))))
     return drafts, problems
 
 
