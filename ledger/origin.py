@@ -7,6 +7,7 @@ keys sign as ``<ledger>/<agency>/root``, ``<ledger>/<agency>/witness`` and ``<le
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -67,6 +68,14 @@ def parse_origin(text: str) -> Origin:
     if len(parts) != 3 or not _ERA.fullmatch(parts[2]):
         raise Malformed("invalid log name {text}: expected <ledger>/<agency>/<era>", repr(text[:80]))
     return Origin(check_name(parts[0], "ledger"), check_name(parts[1], "agency"), int(parts[2]))
+
+
+def agencies_named(ledger: str, logs: Iterable[str]) -> set[str]:
+    """Return ``<ledger>/<agency>`` for each of ``logs`` that begins with a ledger's name.
+
+    The names come from outside. A misspelt name is kept, so that the caller can report it.
+    """
+    return {log.rpartition("/")[0] for log in logs if log.startswith(f"{ledger}/")}
 
 
 def is_era(text: str) -> bool:

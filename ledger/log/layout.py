@@ -24,7 +24,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Literal, Protocol, TypeAlias, runtime_checkable
+from typing import Literal, Protocol, TypeAlias, cast, runtime_checkable
 
 from ledger.errors import Malformed
 from ledger.governance.roster import ROSTER_BYTES_MAX
@@ -140,6 +140,17 @@ def piece_file(kind: PieceKind, number: int) -> str:
     return f"{kind}/{number}"
 
 
+def parse_piece(file: str | Tile) -> tuple[PieceKind, int] | None:
+    """Return the kind and number in the result of `piece_file`, or None for any other file."""
+    parts = None if isinstance(file, Tile) else _PIECE.fullmatch(file)
+    return (cast("PieceKind", parts[1]), int(parts[2])) if parts else None
+
+
+def is_checkpoint_file(file: str | Tile) -> bool:
+    """Return whether a file of a log has one of the log's checkpoints."""
+    return file in ("checkpoint", *COSIGNED_FILES) or transition_version(file) is not None
+
+
 def is_branch(name: str) -> bool:
     """Return whether ``name`` can name a branch: 64 lower-case hex digits."""
     return _BRANCH.fullmatch(name) is not None
@@ -179,8 +190,9 @@ def bytes_max(path: RosterPath | LogPath) -> int:
             return HASH_TILE_BYTES_MAX
         case LogPath(file="vkey"):
             return VKEY_BYTES_MAX
-        case LogPath(file=str(file)) if file.startswith("evidence/"):
-            return EVIDENCE_BYTES_MAX
+        case LogPath(file=file) if piece := parse_piece(file):
+            kind, _ = piece
+            return EVIDENCE_BYTES_MAX if kind == "evidence" else NOTE_BYTES_MAX
     return NOTE_BYTES_MAX
 
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ledger.errors import Violation
+from ledger.origin import agencies_named
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import parse_checkpoint
@@ -29,7 +30,7 @@ def require_witnesses(audit: Audit, policy: Policy) -> Report:
     report = audit.report
     ledger = audit.rosters[0].ledger
     agencies = {f"{ledger}/{agency.agency}": agency for agency in audit.agencies}
-    named = {origin.rpartition("/")[0] for origin in policy.logs if origin.startswith(f"{ledger}/")}
+    named = agencies_named(ledger, policy.logs)
     if policy.logs and not named:
         return with_problem(
             report, "log.unwitnessed", Sentence("the witness policy file names no log of this ledger")

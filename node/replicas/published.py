@@ -13,7 +13,15 @@ from collections.abc import Mapping
 
 from ledger.errors import Malformed, MissingData
 from ledger.governance.events import card_in
-from ledger.log.layout import WITNESSED_FILE, LogPath, RosterPath, parse_tree_path
+from ledger.log.layout import (
+    WITNESSED_FILE,
+    LogPath,
+    PieceKind,
+    RosterPath,
+    parse_piece,
+    parse_tree_path,
+    transition_version,
+)
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
@@ -89,8 +97,8 @@ class PublishedFiles:
 
     def _read_log(self, path: LogPath) -> bytes | None:
         origin = Origin(self._ledger, path.agency, path.era)
-        if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unexplained"):
-            return self._evidence_file(origin, path.file)
+        if piece := parse_piece(path.file):
+            return self._evidence_file(origin, *piece)
         shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.checkpoint(origin)
         if shown is None:
             return None
@@ -103,12 +111,11 @@ class PublishedFiles:
             return self._vkey(origin, path.branch)
         return self._cosigned_file(origin, path.file, checkpoint.size, path.branch)
 
-    def _evidence_file(self, origin: Origin, file: str) -> bytes | None:
+    def _evidence_file(self, origin: Origin, kind: PieceKind, number: int) -> bytes | None:
         """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
-        kind, _, number = file.partition("/")
         pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unexplained
         pieces = pieces_of(str(origin))
-        return pieces[int(number)] if int(number) < len(pieces) else None
+        return pieces[number] if number < len(pieces) else None
 
     def _branch_checkpoint(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:
         """Return the newest checkpoint of a side branch. All leaves of a side branch are served."""
@@ -127,12 +134,12 @@ class PublishedFiles:
 
     def _cosigned_file(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
         """Return a cosigned checkpoint; None until the published checkpoint has reached its size."""
-        if file == "checkpoint.certified":
-            note = self._store.certified_checkpoint(str(origin), branch)
+        if version := transition_version(file):
+            note = self._store.transition(str(origin), version, branch)
         elif file == WITNESSED_FILE:
             note = self._store.witnessed_checkpoint(str(origin), branch)
         else:
-            note = self._store.transition(str(origin), int(file.rpartition("/")[2]), branch)
+            note = self._store.certified_checkpoint(str(origin), branch)
         is_shown = note is not None and parse_checkpoint(parse_note(note).text).size <= size
         return note if is_shown else None
 

@@ -16,7 +16,7 @@ from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.forks.standing import limits_of
 from ledger.governance.events import Card, parse_governance
 from ledger.governance.roster import Roster
-from ledger.log.layout import COSIGNED_FILES, LogPath, Source, parse_tree_path, read_file
+from ledger.log.layout import COSIGNED_FILES, LogPath, Source, is_checkpoint_file, parse_tree_path, read_file
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import parse_checkpoint
@@ -60,7 +60,7 @@ class NodeSnapshot:
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
         """Return a file of the node, but no checkpoint beyond the stop of its log."""
         match parse_tree_path(path):
-            case LogPath(agency, era, "", str(file)) if file.startswith(("checkpoint", "certified/")):
+            case LogPath(agency, era, "", str(file)) if is_checkpoint_file(file):
                 if stop := self._stops.get((agency, era)):
                     note = (
                         stop.notes[file] if file in stop.notes else self._node.read(path, bytes_max=bytes_max)
