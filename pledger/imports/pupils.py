@@ -15,6 +15,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.names import KnownPupil, PupilFinder, is_called, level_in, loose, number_fault
 from pledger.imports.grid import Grid
 from pledger.imports.questions import LATER, Form, SchoolData, UnsurePupil
+from pledger.imports.scopes import format_scope
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 
@@ -191,7 +192,7 @@ class PupilChooser:
     def _scopes(self, mention: Mention) -> tuple[str, ...]:
         """Return the scopes of answers about all rows with a name, and with a name and a class."""
         texts = mention.label, f"{mention.label} {mention.class_name}"
-        return tuple(f"{self._grid.key}!{plain(text)}" for text in texts)
+        return tuple(format_scope(self._grid.key, plain(text)) for text in texts)
 
     def _answer(self, abouts: Sequence[str]) -> str:
         """Return the pupil that the user chose for a row; mark an unknown local id as an invalid answer."""

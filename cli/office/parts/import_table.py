@@ -13,6 +13,7 @@ from pledger.imports.layout import Column, Layout
 from pledger.imports.lines import HEADER, TITLE
 from pledger.imports.questions import NAME_FIELDS, NUMBERS, PLACE, VALUE, Answers
 from pledger.imports.reading import TableReading
+from pledger.imports.scopes import format_scope
 from pledger.spoken import value_text
 from pledger.workspace.importing.preview import Preview
 from pledger.workspace.pupils.enrolment import ListedChild
@@ -213,7 +214,7 @@ def _sheet_cell(table: TableReading, row: int, column: Column, cells: CellVerdic
     sort = _sort_of(column)
     draft = cells.taken.get(where)
     if where in cells.wrong:
-        about = f"{grid.key}!{where[1]}" if column.meaning == VALUE else ""
+        about = format_scope(grid.key, where[1]) if column.meaning == VALUE else ""
         return SheetCell(text=text, sort="bad", notes=cells.wrong[where], about=about)
     meaning = translated(table.notes.get((row, column.place), ""))
     if draft and draft.fields.get(VALUE, text) != text:
