@@ -9,6 +9,7 @@ get the violations in the order of the table, even if the checks ran in another 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from ledger.errors import (
@@ -400,6 +401,21 @@ RULES: dict[str, Rule] = {row[0]: Rule(*row) for row in _TABLE}
 """All rules by name, in the order of the table."""
 
 _ORDER = {name: place for place, name in enumerate(RULES)}
+
+
+def is_about_author(rule: str) -> bool:
+    """Return whether a rule is about the rights of the key that signs. A newer node may name a new rule."""
+    return rule.startswith("author.")
+
+
+def field_named(rule: str, detail: str) -> str:
+    """Return the field of a record that a violation is about, or "".
+
+    A node's answers have no member for the field, and released programs refuse a verdict with more members.
+    So under the two rules about single fields, ``detail`` begins with the field's name.
+    """
+    named = re.match(r"(\w+)[: ]", detail) if rule in {"record.fields", "record.date"} else None
+    return named[1] if named else ""
 
 
 def violation(

@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from ledger.governance.roster import Roster
 from ledger.json_reader import Json, parse_json
 
+_ORDER = " (order)"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Difference:
@@ -25,6 +27,21 @@ class Difference:
     """None if the value is new."""
     after: str | None
     """None if the value is gone."""
+
+    @property
+    def names(self) -> list[str]:
+        """The parts of `path`."""
+        return self.path.split(".")
+
+    @property
+    def member(self) -> str:
+        """The member at the top that has the difference."""
+        return self.names[0].removesuffix(_ORDER)
+
+    @property
+    def is_order(self) -> bool:
+        """Whether only the order of a member's items differs."""
+        return self.path.endswith(_ORDER)
 
 
 def differences(before: Roster, after: Roster) -> list[Difference]:
@@ -72,7 +89,7 @@ def _compare_order(before: list[str], after: list[str], path: str) -> Iterator[D
     shared = set(before) & set(after)
     old, new = (", ".join(item for item in items if item in shared) for items in (before, after))
     if old != new:
-        yield Difference(path=f"{path} (order)".lstrip(), before=f"[{old}]", after=f"[{new}]")
+        yield Difference(path=f"{path}{_ORDER}".lstrip(), before=f"[{old}]", after=f"[{new}]")
 
 
 def json_text(value: Json) -> str:

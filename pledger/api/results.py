@@ -90,7 +90,8 @@ class Rejected(LedgerError):
         first = self.problems[0]
         item = "" if first.index is None else Sentence("item {index}", first.index)
         where = ", ".join(filter(None, [item, first.field]))
-        reason = f"{where}: {first.text} ({first.code})".removeprefix(": ")
+        what = f"{first.text} ({first.code})"
+        reason = f"{where}: {what}" if where else what
         super().__init__(
             "{count} problem: {reason}",
             count=len(self.problems),

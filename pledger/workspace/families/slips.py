@@ -13,7 +13,7 @@ import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, timedelta
-from urllib.parse import urlsplit
+from urllib.parse import urldefrag, urlsplit
 
 from ledger.days import day_number
 from ledger.records.record import Record
@@ -62,6 +62,11 @@ class Slip:
     the names."""
     entered: EnteredRequest
     """If a colleague has to confirm the slip: the number of the request, and the last day to confirm."""
+
+    @property
+    def page(self) -> str:
+        """The address of the family's page, without the secret."""
+        return urldefrag(self.link).url
 
     @property
     def groups(self) -> str:

@@ -28,7 +28,7 @@ from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from pledger.protocol.signed_request import CheckVerdict, Word
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.recording.checks import FACT_WITHDRAWN, is_confirmed, review_drafts, withdrawn_problem
-from pledger.workspace.recording.submit import SubmitResult, record_drafts, rule_problem
+from pledger.workspace.recording.submit import SubmitResult, record_drafts
 from pledger.workspace.store.history import live_in
 from pledger.workspace.store.register import NOBODY, PupilNames, Register, changes_of
 from pledger.workspace.sync.session import Session
@@ -89,7 +89,7 @@ class Verdicts:
         if verdict.word == "withdrawn":
             problem = withdrawn_problem(draft, verdict.text or "")
         else:
-            problem = rule_problem(draft, verdict.rule or "", verdict.text or "")
+            problem = draft.problem(verdict.rule or "", verdict.text or "", verdict.field)
         if verdict.rule == "record.date" and (enrolment := self._later_enrolment(draft)):
             if is_achievement(draft.fields):
                 return replace(problem, text=_OLD_NODE)

@@ -225,14 +225,8 @@ def _violation_problem(
     """Return a reason against an entry as a problem, with row and column if the draft is known."""
     label = stored.label_of(violation.record) if violation.record else ""
     if label in drafts:
-        problem = rule_problem(drafts[label], violation.code, violation.detail)
+        problem = drafts[label].problem(violation.code, violation.detail, violation.field)
     else:
         file = label or say("entry {entry}", stored.entry_id.hex()[:16])
         problem = CellProblem(file=file, text=violation.detail, code=violation.code)
     return replace(problem, existing=ExistingRecord(hash=violation.existing) if violation.existing else None)
-
-
-def rule_problem(draft: Draft, rule: str, detail: str) -> CellProblem:
-    """Return the node's reason against a draft. A ``detail`` about a field begins with the field's name."""
-    named = (name for name in draft.fields if detail.startswith((f"{name}:", f"{name} ")))
-    return draft.problem(rule, detail, next(named, ""))
