@@ -14,7 +14,7 @@ from __future__ import annotations
 import csv
 import datetime
 import io
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -487,9 +487,7 @@ def _list_grants(
         output.remark(say("school and role are not shown: {problem}", translated(str(error))))
     if directory:
         _warn_of_keys(directory, authority)
-    rows = _staff_rows(authority, role_of)
-    if school:
-        rows = _rows_of_school(rows, school)
+    rows = _rows_of_school(authority, role_of, school) if school else _staff_rows(authority, role_of)
     narrow = [widening for widening in narrow if school in (None, widening.wider.scope.unit)]
     _show_grants(target.agency, rows, narrow)
     if agency:
@@ -503,9 +501,9 @@ def _staff_rows(authority: Authority, role_of: RoleOf) -> list[list[object]]:
     return granted + revoked
 
 
-def _rows_of_school(rows: Sequence[list[object]], school: str) -> list[list[object]]:
+def _rows_of_school(authority: Authority, role_of: RoleOf, school: str) -> list[list[object]]:
     """Return the rows of the grants at a school; raise an error if there are none."""
-    found = [row for row in rows if school in str(row[1] or "").split(", ")]
+    found = [row for key in authority.grants for row in _grant_rows(authority, key, role_of, school)]
     if not found:
         raise _no_grant_error(school)
     return found
@@ -540,17 +538,17 @@ def _warn_of_keys(directory: Path, authority: Authority) -> None:
             output.remark(say("revoked at this node, but not in the log: {key}", key.hex()))
 
 
-RoleOf = Callable[[Grant], tuple[str | None, str | None]]
-"""Returns the school and the role of a grant, as far as the user can know them."""
+RoleOf = Callable[[Grant], tuple[set[str], set[str]]]
+"""Returns the possible schools and roles of a grant, as far as the user can know them."""
 
 
-def _no_role(_: Grant) -> tuple[None, None]:
-    return None, None
+def _no_role(_: Grant) -> tuple[set[str], set[str]]:
+    return set(), set()
 
 
-def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[str | None, str | None]:
+def _role_in(scopes: Mapping[bytes, Scope], grant: Grant) -> tuple[set[str], set[str]]:
     scope = scopes.get(grant.scope)
-    return (scope.unit, scope.role) if scope else (None, None)
+    return ({scope.unit}, {scope.role}) if scope else _no_role(grant)
 
 
 def _unlock_with_scopes(
@@ -577,28 +575,31 @@ def _roles_at_school(home: Path, passphrase_file: Path | None) -> RoleOf:
     with open_session(home, passphrase_file, exchanges=False) as session:
         rights = session.colleagues()
 
-    def role_of(grant: Grant) -> tuple[str | None, str | None]:
+    def role_of(grant: Grant) -> tuple[set[str], set[str]]:
         fitting = [right for right in rights if (right.key, right.until) == (grant.key, grant.valid_until)]
-        units = ", ".join(sorted({right.unit for right in fitting}))
-        roles = ", ".join(sorted({right.role for right in fitting}))
-        return units or None, roles or None
+        return {right.unit for right in fitting}, {right.role for right in fitting}
 
     return role_of
 
 
-def _grant_rows(authority: Authority, key: bytes, role_of: RoleOf) -> list[list[object]]:
+def _grant_rows(
+    authority: Authority, key: bytes, role_of: RoleOf, school: str = ""
+) -> Iterator[list[object]]:
+    """Yield a table row for each grant of a key, or only for the grants at ``school``."""
     revoked = authority.revoked.get(key)
-    return [
-        [
+    for granted in authority.grants[key]:
+        schools, roles = role_of(granted.grant)
+        if school and school not in schools:
+            continue
+        yield [
             key.hex(),
-            *role_of(granted.grant),
+            ", ".join(sorted(schools)) or None,
+            ", ".join(sorted(roles)) or None,
             day_of(granted.grant.valid_from).isoformat(),
             day_of(granted.grant.valid_until).isoformat(),
             f"{granted.place.era}:{granted.place.index}",
             None if revoked is None else f"{revoked.era}:{revoked.index}",
         ]
-        for granted in authority.grants[key]
-    ]
 
 
 def _revoked_row(authority: Authority, key: bytes) -> list[object]:
