@@ -22,7 +22,7 @@ from ledger.origin import Place
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import is_kept_by
-from ledger.schema.record_types import is_misfiled, is_withdrawal
+from ledger.schema.record_types import ends_in, is_misfiled, is_withdrawal
 
 _NEVER = "9999-12-31"
 
@@ -112,7 +112,7 @@ def _first_version(portfolio: Portfolio, record: Record) -> Record:
 
 def _date_of(result: Record, logged: Logged) -> str:
     """Return a result's date. For a result that has only a school year, return the latest possible day."""
-    return str(result.fields.get("date") or min(logged.day, f"{result.period[-4:]}-08-31"))
+    return str(result.fields.get("date") or min(logged.day, f"{ends_in(result.period)}-08-31"))
 
 
 def _is_examination(result: Record) -> bool:

@@ -16,6 +16,7 @@ from functools import cached_property
 from itertools import combinations
 
 from ledger.caches import erasable_cache
+from ledger.schema.record_types import starts_in
 from ledger.sentence import Sentence
 from pledger.drafts.cells import look_of
 
@@ -288,7 +289,7 @@ def _class_before(year: str, class_name: str, earlier: str) -> str:
     """Return the name of a class in an earlier school year: 8б of 2026 was 7б in 2025."""
     if year <= earlier:
         return class_name
-    years = int(year[:4]) - int(earlier[:4])
+    years = int(starts_in(year)) - int(starts_in(earlier))
     return _LEVEL.sub(lambda level: str(int(level[0]) - years), class_name, count=1)
 
 

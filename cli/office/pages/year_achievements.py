@@ -6,6 +6,7 @@ from cli.office.pages.pupils import NOTHING
 from cli.office.web.answers import Answer, PageRequest, page
 from cli.office.web.routes import Routes
 from cli.office.web.state import Office
+from ledger.schema.record_types import starts_in
 from pledger.workspace.model.gradebook import year_before
 from pledger.workspace.reports.achievements import count_achievements
 
@@ -20,10 +21,12 @@ def show_year(office: Office, request: PageRequest) -> Answer:
     year = request.text("year").replace("-", "/") or office.school_year
     enrolments = (pupil.first_enrolment for pupil in view.register.pupils.values())
     # An achievement may be as old as the pupil's first year at any school.
-    starts = (int(first.year[:4]) - max(first.level - 1, 0) for first in enrolments if first and first.day)
+    starts = (
+        int(starts_in(first.year)) - max(first.level - 1, 0) for first in enrolments if first and first.day
+    )
     first_year = min(starts, default=office.today.year)
     years = [office.school_year, year_before(office.school_year)]
-    while int(years[-1][:4]) > first_year:
+    while int(starts_in(years[-1])) > first_year:
         years.append(year_before(years[-1]))
     if year not in years:
         return NOTHING

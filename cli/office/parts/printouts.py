@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
-from ledger.schema.record_types import school_year
+from ledger.schema.record_types import ends_in, school_year
 from ledger.sentence import Sentence
 from pledger.workspace.families.forms import EnteredRequest
 from pledger.workspace.families.slips import Slip
@@ -105,7 +105,7 @@ def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedS
     The upper half is a letter. The lower half has the code and the boxes for digits, and the family keeps
     that half.
     """
-    last_day = f"31.08.{school_year(today)[-4:]}"
+    last_day = f"31.08.{ends_in(school_year(today))}"
     code = (CODE[0], Sentence(CODE[1], last_day))
     letter = ((FOR_PARENTS,), LETTER) if holder == "guardian" else ((FOR_PUPIL,), LETTER_TO_PUPIL)
     parts = [("", texts) for texts in (*letter, code, (SECRET,), CAREFUL)]

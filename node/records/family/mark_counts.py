@@ -8,6 +8,7 @@ from typing import Any
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import envelope_of
+from ledger.schema.record_types import ends_in, starts_in
 
 MARK_KIND = "subject_result"
 
@@ -25,7 +26,7 @@ def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record], erased:
     An enrolment in summer gives no level, because it may state the class of the next school year.
     """
     moves = (move.fields for move in portfolio.enrolments if move.period == year)
-    levels = [move["class_level"] for move in moves if move["date"] < f"{year[-4:]}-06-01"]
+    levels = [move["class_level"] for move in moves if move["date"] < f"{ends_in(year)}-06-01"]
     return {
         "period": year,
         "level": levels[-1] if levels else 0,
@@ -52,7 +53,7 @@ def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
     """
     fields = wish.fields
     if wish.kind == "restriction" and fields.get("scope") == "recording":
-        return bool(fields["from"] <= f"{year[-4:]}-08-31" and undone_on >= f"{year[:4]}-09-01")
+        return bool(fields["from"] <= f"{ends_in(year)}-08-31" and undone_on >= f"{starts_in(year)}-09-01")
     if wish.kind == "request" and MARK_KIND in fields.get("kinds", ()):
         return bool(fields.get("period", year) == year and undone_on > fields["deadline"])
     return False

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from datetime import date
 
 from ledger.records.record import Record
-from ledger.schema.record_types import school_year
+from ledger.schema.record_types import ends_in, school_year, starts_in
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.history import History
 
@@ -22,7 +22,7 @@ def misdated_enrolments(
         first = pupil.first_enrolment
         if first is None or first.level == 0 or first.year >= school_year(today):
             continue
-        next_year = school_year(date(int(first.year[-4:]), 9, 1))
+        next_year = school_year(date(int(ends_in(first.year)), 9, 1))
         if _has_moved_on(pupil, next_year):  # spares reading the records of nearly all pupils
             continue
         if (held := history.find(pupil.pseudonym, first.record)) is None:
@@ -36,15 +36,15 @@ def misdated_enrolments(
         is_restated = held.record.fields["class_level"] != stated.record.fields["class_level"]
         is_restated &= held.record.period != stated.record.period
         if first.year < year and not (is_restated or _has_moved_on(pupil, year)):
-            how = {"entry_type": "next_year"} if first.day < f"{year[:4]}-06-01" else {}
-            yield pupil, held.record, {"date": f"{year[:4]}-09-01", **how}
+            how = {"entry_type": "next_year"} if first.day < f"{starts_in(year)}-06-01" else {}
+            yield pupil, held.record, {"date": f"{starts_in(year)}-09-01", **how}
 
 
 def _has_moved_on(pupil: Pupil, year: str) -> bool:
     """Return whether other records say that the pupil's first class was over when a school year began."""
     first, *later = pupil.enrolments
-    first_day = f"{year[:4]}-09-01"
+    first_day = f"{starts_in(year)}-09-01"
     return "" < pupil.left_on < first_day or any(
-        move.day == first_day or (move.day < f"{year[-4:]}-06-01" and move.level > first.level)
+        move.day == first_day or (move.day < f"{ends_in(year)}-06-01" and move.level > first.level)
         for move in later
     )

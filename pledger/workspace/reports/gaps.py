@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from ledger.records.rights import is_kept_by
-from ledger.schema.record_types import RecordSchema, is_achievement
+from ledger.schema.record_types import RecordSchema, is_achievement, starts_in
 from pledger.workspace.model.pupil import Pupil, earlier_stays
 from pledger.workspace.reports.view import WorkspaceView
 
@@ -143,14 +143,14 @@ def _are_records_missing(view: WorkspaceView, pupils: Collection[Pupil]) -> bool
 
 def _was_here_before(view: WorkspaceView, pupil: Pupil, year: str) -> bool:
     """Return whether a pupil had an earlier stay at the school; with ``year``, one that lasted into it."""
-    first_day = year and f"{year[:4]}-09-01"
+    first_day = year and f"{starts_in(year)}-09-01"
     return any(stay.left_on >= first_day for stay in earlier_stays(view.register.pupils, pupil))
 
 
 def _came_from_another_school(view: WorkspaceView, pupil: Pupil, year: str) -> bool:
     """Return whether a pupil came from another school; with ``year``, only well after that year began."""
     first = pupil.first_enrolment
-    if first is None or (year and first.day < f"{year[:4]}-{_LATE_FROM}"):
+    if first is None or (year and first.day < f"{starts_in(year)}-{_LATE_FROM}"):
         return False
     enrolment = view.history.find(pupil.pseudonym, first.record)
     return enrolment is not None and enrolment.record.fields.get("entry_type") == "transfer"
