@@ -168,6 +168,22 @@ def test_renaming_a_waiting_newcomer_spares_the_former_stay_that_had_the_id(cler
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("local_id", ["Storey", FORMER])
+def test_a_change_to_either_stay_keeps_both_while_the_return_is_unsent(clerk: Clerk, local_id: str) -> None:
+    first = stay("Storey", left=LAST_DAY)
+    with at_work(clerk) as session:
+        session.save_pupils([first])
+    row = f"Storey;{NAMES[0]};basic;8;re_entry;2026-09-01;8а"
+    clerk.enrol("--offline", roster=f"{ROSTER.splitlines()[0]}\n{row}\n")
+    with at_work(clerk) as session:
+        changed = session.register.pupils[local_id].with_second_number("77")
+        session.save_register(session.register.knowing([changed]))
+        on_disk = [line.pseudonym for line in session.settled.pupils.values()]
+        assert on_disk.count(first.pseudonym) == 1
+        assert names_of_stays(session.register.pupils)["Storey"] == [NAMES[0]] * 2
+
+
+@pytest.mark.slow
 @pytest.mark.usefixtures("since_2024")
 def test_commands_office_and_colleague_tell_pupils_with_such_ids_apart(
     clerk: Clerk, colleague: Clerk
