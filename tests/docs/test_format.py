@@ -31,7 +31,8 @@ def test_each_rule_of_the_table_is_in_the_document_once() -> None:
     rows = RULE_ROW.findall(TEXT)
     documented = {name: (error, fault) for name, error, fault, _ in rows}
     assert len(documented) == len(rows)
-    assert documented == {rule.name: (rule.error.__name__, rule.fault) for rule in RULES.values()}
+    expected = {rule.name: (rule.error.__name__, rule.fault) for rule in RULES.values()}
+    assert documented == expected, "give each rule its row in docs/FORMAT.md or docs/PROTOCOL.md"
 
 
 def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:

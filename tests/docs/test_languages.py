@@ -24,7 +24,8 @@ def language_of(document: Path) -> str:
 def test_a_document_has_one_language(document: Path) -> None:
     is_foreign = {"en": RUSSIAN_WORD.search, "ru": ENGLISH_PHRASE.search}[language_of(document)]
     lines = QUOTED.sub("", document.read_text("utf-8")).splitlines()
-    assert [line for line in lines if is_foreign(line)] == []
+    advice = "translate these lines; for a generated document, do so in pledger.po and run make texts"
+    assert [line for line in lines if is_foreign(line)] == [], advice
 
 
 def test_each_picture_is_shown_and_in_the_language_of_its_page() -> None:

@@ -51,7 +51,7 @@ def test_every_state_and_every_remedy_has_a_test_that_sees_it_end() -> None:
     assert set(DOCTOR) == set(STATES) <= set(DOCTOR_DO)
     source = "".join(path.read_text() for path in (REPOSITORY / "tests").rglob("test_*.py"))
     followed = {*re.findall(r'(?m)^ +with .*\bending\("(\w+)"', source), *DAMAGED_FILES}
-    assert followed == set(DOCTOR_DO)
+    assert followed == set(DOCTOR_DO), 'follow each remedy in a test, inside: with ending("name", agency)'
 
 
 @pytest.fixture
