@@ -126,7 +126,7 @@ def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> Non
 
 def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
     store = store_in(tmp_path)
-    write_register(store, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]))
+    write_register(store, register(0).knowing([pupil(0), pupil(1, pseudonym=pupil(0).pseudonym)]))
     with pytest.raises(Malformed, match="twice"):
         read_register(store)
 
