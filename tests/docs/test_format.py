@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
 import importlib
+import json
 import pkgutil
 import re
 
 import pytest
 
 import ledger
+from ledger.crypto import SigningKey
+from ledger.records.award_texts import AwardTexts
+from ledger.records.credential import Award, award_document, signed
 from ledger.rules import RULES
 from ledger.schema.vocabulary import LATIN, RUSSIAN
 from tests.docs import format_example
@@ -25,6 +30,29 @@ BOUND = re.compile(r"[A-Z_]+_(?:MAX|MIN|BELOW|FREE)")
 def test_the_example_is_what_the_code_makes() -> None:
     """``python -m tests.docs.format_example`` writes the example again."""
     assert format_example.document_with(format_example.render()) == FORMAT
+
+
+def test_an_award_has_the_members_that_the_document_shows() -> None:
+    award = Award(
+        ids=("AWARD_ID", "SUBJECT_ID", "ACHIEVEMENT_ID"),
+        issuer="ISSUER",
+        issuer_name="AGENCY_TITLE",
+        texts=AwardTexts("NAME", "DESCRIPTION", "TYPE"),
+        narrative="EXPLANATION",
+        valid_from="FROM",
+        valid_until="UNTIL",
+        status_list="LIST",
+        status_index="PLACE",
+        record_proof=b"proof",
+    )
+    key = SigningKey(bytes(32))
+    written = signed(award_document(award), award.issuer, key, award.valid_from)
+
+    [shown] = re.findall(r"## 15 Awards.*?```json(.*?)```", FORMAT, re.DOTALL)
+    shown = shown.replace("RECORD_PROOF", "cHJvb2Y=")
+    shown = shown.replace("KEY_HASH", hashlib.sha256(key.public_key).hexdigest()[:16])
+    shown = shown.replace("SIGNATURE", written["proof"][0]["proofValue"])
+    assert json.loads(shown) == written
 
 
 def test_each_rule_of_the_table_is_in_the_document_once() -> None:
