@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from node.api import routes
+from node.service.node import Node
 from tests.support.agencies import Agency, put_empty_databases
 from tests.support.memory_ledger import HOUR
 
@@ -63,7 +64,7 @@ def write_history(agency: Agency) -> None:
     node.close()
 
 
-def status_of(agency: Agency, node: routes.Served, submission: object) -> int:
+def status_of(agency: Agency, node: Node, submission: object) -> int:
     [response] = routes.answer_submissions(node.records, [agency.seal(submission)], HOUR)  # type: ignore[arg-type]
     return response.status
 

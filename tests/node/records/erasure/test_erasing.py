@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import StoreError
-from node.records.store import records
+from node.records.store.erasures import ErasureJournal
 from node.records.store.losses import Losses
 from node.records.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
 from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
@@ -168,8 +168,8 @@ def test_half_a_line_in_the_journal_of_erasures_is_ignored(erased: School) -> No
     assert journal.since(found.end) == replace(found, records=(), misfiled=(), data_keys=(), is_same=True)
 
 
-def journal_of(school: School) -> records.ErasureJournal:
-    return records.ErasureJournal(school.agency.directory / ERASURES_FILE)
+def journal_of(school: School) -> ErasureJournal:
+    return ErasureJournal(school.agency.directory / ERASURES_FILE)
 
 
 def test_an_agency_that_left_still_erases_as_it_promised(school: School, parent: Parent) -> None:
