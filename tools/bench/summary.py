@@ -35,7 +35,7 @@ def summary_of(tables: str) -> str:
     listed_mb = measured("disk, 100 records", "bytes a record")
     single_mb = measured("disk, one record", "bytes a record")
     lines = [
-        f"A clerk records a mark in about {_rounded(mark_s)} seconds, "
+        f"A clerk records a mark in about {mark_s:.1f} seconds, "
         f"and imports 20,000 marks in about {_rounded(import_s)} seconds.",
         f"A node accepts about {_rounded(appends)} single marks a second from many clerks at once.",
         f"A node that does nothing else serves about {_rounded(visits)} parents an hour.",
