@@ -22,7 +22,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
@@ -187,12 +186,6 @@ def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
 
         for done in as_completed([pool.submit(one, mutant) for mutant in mutants]):
             yield done.result()
-
-
-@cache
-def tests_of(path: Path) -> set[str]:
-    """Return the names of the tests that a file has."""
-    return set(re.findall(r"(?m)^ *def (test_\w+)", path.read_text()))
 
 
 def line_of(found: MutantResult) -> str:

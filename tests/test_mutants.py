@@ -5,6 +5,8 @@ from __future__ import annotations
 import ast
 import builtins
 import re
+import subprocess
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -17,7 +19,6 @@ from types import CodeType
 
 import pytest
 
-from tests import mutants
 from tests.mutants import (
     LIST,
     ROOT,
@@ -54,8 +55,19 @@ def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 def test_each_check_stands_where_the_list_says() -> None:
-    """Each fragment stands once in its module, its replacement compiles, and its tests exist."""
+    """Each fragment stands once in its module, and its replacement compiles."""
     assert [f"{mutant.name}: {fault}" for mutant in MUTANTS for fault in faults_of(mutant)] == []
+
+
+@pytest.mark.slow
+def test_pytest_finds_each_test_of_the_list() -> None:
+    """A new fixture with parameters renames a test's cases, and only pytest knows their names."""
+    listed = {test for mutant in MUTANTS for test in mutant.tests}
+    files = {test.partition("::")[0] for test in listed}
+    collect = [sys.executable, "-m", "pytest", "--collect-only", "-q", *sorted(files)]
+    cases = set(subprocess.check_output(collect, cwd=ROOT, text=True).splitlines())
+    functions = {case.partition("[")[0] for case in cases}
+    assert sorted(listed - cases - functions) == []
 
 
 def faults_of(mutant: Mutant) -> Iterator[str]:
@@ -65,10 +77,6 @@ def faults_of(mutant: Mutant) -> Iterator[str]:
         return
     if mutant.module.endswith(".py"):
         yield from faults_in_python(mutant)
-    for test in mutant.tests:
-        file, _, name = test.partition("::")
-        if name.partition("[")[0] not in mutants.tests_of(ROOT / file):
-            yield f"{test} is not there"
     if not mutant.tests:
         yield "it names no test"
 
