@@ -85,6 +85,17 @@ def test_an_old_form_does_not_undo_a_later_correction(clerk: Clerk, office: Offi
     assert values(clerk) == {ALENA: "78", TIHON: "64"}
 
 
+def test_another_scale_leaves_untouched_marks_as_they_are(clerk: Clerk, office: OfficeClient) -> None:
+    """Otherwise the best mark, a 5, would become 5 points of 100."""
+    open_column(office)
+    check_marks(office, {ALENA: "5"}, "ru5")
+    office.press("Sign")
+    open_column(office)
+    check_marks(office, {TIHON: "64"}, "pt100")
+    office.press("Sign")
+    assert values(clerk, "subject_result", "scale") == {ALENA: "ru5", TIHON: "pt100"}
+
+
 def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: OfficeClient) -> None:
     award = {"title": "Кубок города", "result": "1 место", "date": "2026-10-12"}
     open_class(office)
