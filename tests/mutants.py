@@ -207,7 +207,8 @@ def main(names: Sequence[str]) -> int:
     chosen = [known[name] for name in names] if names else list(mutants)
     _say(f"{'mutant':<28} {'caught by':<98} {'seed':>4} {'s':>6}  the check that is switched off")
     found = []
-    for result in hunt_all(chosen, len(os.sched_getaffinity(0))):
+    jobs = len(os.sched_getaffinity(0)) + 1  # some mutants leave a core idle until their test times out
+    for result in hunt_all(chosen, jobs):
         found.append(result)
         _say(line_of(result))
     survived = [result.mutant.name for result in found if not result.is_caught]
