@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
@@ -186,6 +186,11 @@ class Browser:
     def texts(self, selector: str) -> list[str]:
         """Return the visible text of each element of a CSS selector."""
         return list(self.run(TEXT_OF + "return all(arguments[0]).map(textOf)", selector))
+
+    def missing(self, texts: Iterable[str]) -> list[str]:
+        """Return those of the texts that the page does not show."""
+        shown = self.text  # only once: Selenium is slow to read a long page
+        return [text for text in texts if text not in shown]
 
     def click(self, selector: str, text: str) -> None:
         """Click the first visible element of a CSS selector that has this text."""
