@@ -36,7 +36,7 @@ clean_up() {
         docker image rm --force $PLEDGER_IMAGE >/dev/null 2>&1 || true
         docker image prune --force --filter label=pledger.stage=build >/dev/null 2>&1 || true
         [ -z "$engine_pid" ] || { kill "$engine_pid" && wait "$engine_pid" 2>/dev/null; } || true
-        rm -rf "$work" build
+        rm -rf "$work" build/wheels build/nacl-fast.min.js
     fi
     exit "$status"
 }
@@ -217,7 +217,7 @@ for name in "${agencies[@]}"; do
 done
 start_engine
 find_base
-rm -rf build  # leftovers of an older version would be packed too
+rm -rf build/wheels  # leftovers of an older version would be packed too
 python3 -m pip download --quiet --dest build/wheels \
     --require-hashes --only-binary :all: --requirement docker/requirements.txt >"$work/wheels.log" 2>&1 \
     || { tail -20 "$work/wheels.log" >&2; fail "the pinned wheels cannot be fetched (on Debian: apt install python3-pip)"; }
