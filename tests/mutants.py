@@ -220,6 +220,7 @@ def _run(words: Sequence[str], tree: Path, limit_s: int = LIMIT_S) -> subprocess
     environment = os.environ | {
         "PYTHONPATH": str(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),
+        "HYPOTHESIS_NO_PLUGINS": "1",  # or each start would import trio, which comes with Selenium
     }
     return subprocess.run(
         words, cwd=tree, env=environment, capture_output=True, text=True, timeout=limit_s, check=False
