@@ -1,5 +1,6 @@
 """Runs an earlier revision and the work tree in turns: ``python -m tools.bench.compare REVISION``.
 
+It compares five main lines, or with ``--only PART`` all lines of that part at their full sizes.
 Each side is measured by its own benchmarks, with the same sizes, the same Python and the same libraries.
 Libraries that only the earlier revision needs are installed into a temporary folder.
 """
@@ -13,15 +14,18 @@ import re
 import subprocess
 import sys
 import tomllib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from importlib import metadata
 from pathlib import Path
+from typing import Any
 
 from tests.support.agencies import REPOSITORY
 from tools.bench import report, starting
+from tools.bench.__main__ import PARTS
 from tools.bench.measuring import Measurement, Size, scratch_folder
 from tools.bench.scrubs import without_scrubs
 
@@ -67,50 +71,110 @@ LINES = (
 )
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Side:
+    """The code of a revision."""
+
+    name: str
+    tree: Path
+    libraries: Path | None
+    """The folder with the libraries that only this revision needs."""
+
+
+TODAY = Side(name="the work tree", tree=REPOSITORY, libraries=None)
+
+
+class Worker:
+    """A running `compare_worker`."""
+
+    def __init__(self, side: Side, process: subprocess.Popen[bytes]) -> None:
+        """``process`` runs the code of ``side``."""
+        self._side = side
+        self._process = process
+
+    def prepare(self) -> None:
+        """Write the part's files."""
+        self._ask("prepare")
+
+    def lines(self) -> Iterator[Measurement]:
+        """Yield the part's lines. Each can be measured until the next is taken."""
+        while fields := self._ask("next"):
+            yield Measurement(**fields, ours=partial(self._ask, "measure"))
+
+    def find(self, beginnings: tuple[str, ...]) -> Measurement:
+        """Skip to the next line whose name has one of these beginnings."""
+        for line in self.lines():
+            if line.name.startswith(beginnings):
+                return line
+        raise SystemExit(f"{self._side.name} has no line {beginnings[0]!r}")
+
+    def _ask(self, request: str) -> Any:
+        assert self._process.stdin is not None and self._process.stdout is not None
+        self._process.stdin.write(f"{request}\n".encode())
+        answer = self._process.stdout.readline()
+        if not answer:
+            raise SystemExit(f"the benchmark of {self._side.name} has failed")
+        return json.loads(answer)
+
+
 def main() -> None:
     """Compare the work tree with the revision on the command line, and print the table."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench.compare")
     parser.add_argument("revision", help="the git revision to compare with")
+    parser.add_argument("--only", choices=PARTS, help="compare all lines of a single part")
     parser.add_argument("--quick", action="store_true", help="small sizes: only shows that both sides run")
     parser.add_argument("--scratch", type=Path, help="a folder on a real disk")
     options = parser.parse_args()
     size: Size = "quick" if options.quick else "full"
-    with (
-        scratch_folder(options.scratch) as scratch,
-        closing(_works(options.revision, Path(scratch), size)) as works,
-    ):
-        results = report.measure_aloud(works, size)
+    with scratch_folder(options.scratch) as folder:
+        scratch = Path(folder)
+        earlier = _check_out(options.revision, scratch)
+        for side in (earlier, TODAY):
+            for package in ("ledger", "pledger", "node", "cli"):
+                compileall.compile_dir(side.tree / package, quiet=1)
+        if options.only:
+            works = _lines_of_part(earlier, options.only, scratch, size)
+        else:
+            works = _main_lines(earlier, scratch, size)
+        with closing(works):
+            results = report.measure_aloud(works, size)
     report.publish("compare", results, is_kept=False)
 
 
-def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
-    """Yield the lines, each with the earlier revision as its reference."""
-    earlier = scratch / "earlier"
-    libraries = scratch / "libraries"
-    _check_out(revision, earlier, libraries)
-    for tree in (earlier, REPOSITORY):
-        for package in ("ledger", "pledger", "node", "cli"):
-            compileall.compile_dir(tree / package, quiet=1)
+def _main_lines(earlier: Side, scratch: Path, size: Size) -> Iterator[Measurement]:
+    """Yield the start of a command and the `LINES`, each with the earlier revision as its reference."""
     yield Measurement(
         name="processor time of `pledger import --help`",
         unit="s",
         ours=partial(starting.run_python, REPOSITORY, *starting.IMPORT_HELP),
-        reference=partial(starting.run_python, earlier, *starting.IMPORT_HELP, libraries=libraries),
-        reference_name=revision,
+        reference=partial(
+            starting.run_python, earlier.tree, *starting.IMPORT_HELP, libraries=earlier.libraries
+        ),
+        reference_name=earlier.name,
         warm_up=True,
     )
     for line in LINES:
-        with (
-            _worker(earlier, libraries, line, scratch / f"{line.part}-earlier", size) as ask_earlier,
-            _worker(REPOSITORY, None, line, scratch / f"{line.part}-today", size) as ask_today,
-        ):
+        with _workers(earlier, line.part, line.sizes, scratch, size) as (old, new):
             yield Measurement(
-                name=line.name, unit=line.unit, ours=ask_today, reference=ask_earlier, reference_name=revision
+                name=line.name,
+                unit=line.unit,
+                reference=old.find(line.beginnings).ours,
+                ours=new.find(line.beginnings).ours,
+                reference_name=earlier.name,
             )
 
 
-def _check_out(revision: str, tree: Path, libraries: Path) -> None:
-    """Write the files of a revision into ``tree``, and install its missing dependencies in ``libraries``."""
+def _lines_of_part(earlier: Side, part: str, scratch: Path, size: Size) -> Iterator[Measurement]:
+    """Yield all lines of a part, each with the earlier revision as its reference."""
+    with _workers(earlier, part, {}, scratch, size) as (old, new):
+        for line in new.lines():
+            yield replace(line, reference=old.find((line.name,)).ours, reference_name=earlier.name)
+
+
+def _check_out(revision: str, scratch: Path) -> Side:
+    """Write the files of a revision into ``scratch``, and install its missing dependencies there."""
+    tree = scratch / "earlier"
+    libraries = scratch / "libraries"
     tree.mkdir()
     archive = subprocess.check_output(["git", "archive", revision], cwd=REPOSITORY)
     subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
@@ -123,35 +187,38 @@ def _check_out(revision: str, tree: Path, libraries: Path) -> None:
     if missing:
         pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(libraries)]
         subprocess.run([*pip, *missing], check=True)
+    return Side(name=revision, tree=tree, libraries=libraries)
 
 
 @contextmanager
-def _worker(
-    tree: Path, libraries: Path | None, line: Line, scratch: Path, size: Size
-) -> Iterator[Callable[[], float]]:
-    """Start `compare_worker` with the code in ``tree``; yield a function that measures a round."""
-    scratch.mkdir()
-    task = json.dumps([line.part, line.beginnings, line.sizes, str(scratch), size])
+def _workers(
+    earlier: Side, part: str, sizes: Mapping[str, object], scratch: Path, size: Size
+) -> Iterator[tuple[Worker, Worker]]:
+    """Yield the workers of the earlier revision and of the work tree, when both have written their files."""
+    folder = scratch / part
+    with (
+        _worker(earlier, part, sizes, folder / "earlier", size) as old,
+        _worker(TODAY, part, sizes, folder / "today", size) as new,
+    ):
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Worker.prepare, (old, new)))
+        with without_scrubs(folder):
+            yield old, new
+
+
+@contextmanager
+def _worker(side: Side, part: str, sizes: Mapping[str, object], folder: Path, size: Size) -> Iterator[Worker]:
+    folder.mkdir(parents=True)
+    task = json.dumps([part, sizes, str(folder), size])
     with subprocess.Popen(
         [sys.executable, "-P", str(WORKER), task],
-        cwd=tree,
-        env=starting.environment(tree, libraries),
+        cwd=side.tree,
+        env=starting.environment(side.tree, side.libraries),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         bufsize=0,
-    ) as worker:
-
-        def ask() -> float:
-            assert worker.stdin is not None and worker.stdout is not None
-            worker.stdin.write(b"\n")
-            answer = worker.stdout.readline()
-            assert answer, f"{line.part} has failed in {tree}"
-            return float(answer)
-
-        ask()  # the files are written
-        with without_scrubs(scratch):
-            ask()  # the nodes run
-            yield ask
+    ) as process:
+        yield Worker(side, process)
 
 
 if __name__ == "__main__":

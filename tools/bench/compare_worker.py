@@ -1,8 +1,12 @@
-"""Measures a single line for `tools.bench.compare`, with the benchmarks of any revision.
+"""Measures the lines of a part for `tools.bench.compare`, with the benchmarks of any revision.
 
-The worker answers each line on standard input with a number: with 0 when its files are written, with 0 when
-its nodes run, and then with the figure of a round. It imports only the named part, because all other modules
-differ between revisions.
+The worker answers each request on standard input with a line of JSON:
+
+- ``prepare``: null, when the part's files are written;
+- ``next``: the name, unit and rounds of the next line, or null after the last;
+- ``measure``: the figure of a round of that line.
+
+It imports only the named part, because all other modules differ between revisions.
 """
 
 from __future__ import annotations
@@ -14,25 +18,27 @@ from contextlib import closing
 from pathlib import Path
 
 
-def main(part: str, beginnings: list[str], sizes: dict[str, object], scratch: str, size: str) -> None:
-    """Prepare a part, and measure a round for each request. At the end of the input, stop the nodes."""
+def main(part: str, sizes: dict[str, object], scratch: str, size: str) -> None:
+    """Answer the requests. At the end of the input, stop the nodes."""
     top = "tools" if Path("tools/bench").is_dir() else "tests"  # where 0.1.0 has its benchmarks
     module = importlib.import_module(f"{top}.bench.{part}")
     for name in sizes.keys() & vars(module).keys():
         getattr(module, name)["full"] = sizes[name]
     input()
     module.prepare(Path(scratch), size)
-    _answer(0)
-    input()
+    _answer(None)
     with closing(module.works(Path(scratch), size)) as works:
-        work = next(work for work in works if work.name.startswith(tuple(beginnings)))
-        _answer(0)
-        for _ in sys.stdin:
-            _answer(work.ours())
+        for request in sys.stdin:
+            if request == "next\n":
+                work = next(works, None)
+                _answer(work and {"name": work.name, "unit": work.unit, "rounds": work.rounds})
+            else:
+                assert work is not None
+                _answer(work.ours())
 
 
-def _answer(number: float) -> None:
-    sys.stdout.write(f"{number}\n")
+def _answer(value: object) -> None:
+    sys.stdout.write(f"{json.dumps(value)}\n")
     sys.stdout.flush()
 
 

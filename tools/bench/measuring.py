@@ -7,6 +7,7 @@ each round. The ratio of the two medians changes much less than the figures.
 from __future__ import annotations
 
 import compileall
+import math
 import os
 import resource
 import statistics
@@ -61,13 +62,13 @@ class Result:
     def value(self) -> float:
         """The ratio of the medians, or without a reference the median."""
         ours = statistics.median(self.ours)
-        return ours / statistics.median(self.reference) if self.reference else ours
+        return _ratio(ours, statistics.median(self.reference)) if self.reference else ours
 
     @property
     def spread(self) -> tuple[float, float]:
         """The smallest and the largest `value` of a single round."""
         references = self.reference or [1.0] * len(self.ours)
-        values = [ours / reference for ours, reference in zip(self.ours, references, strict=True)]
+        values = [_ratio(ours, reference) for ours, reference in zip(self.ours, references, strict=True)]
         return min(values), max(values)
 
 
@@ -158,6 +159,12 @@ def scratch_folder(parent: Path | None) -> tempfile.TemporaryDirectory[str]:
         if max(above)[1] not in ("tmpfs", "ramfs"):
             return tempfile.TemporaryDirectory(prefix="pledger-bench-", dir=folder.resolve())
     raise SystemExit("the folder for temporary files is in memory: give --scratch a folder on a real disk")
+
+
+def _ratio(ours: float, reference: float) -> float:
+    if reference == 0:  # as in a line that counts failures
+        return 1.0 if ours == 0 else math.inf
+    return ours / reference
 
 
 def _busy_s() -> float:
