@@ -234,3 +234,58 @@ def test_the_status_names_no_folder_of_this_node(apart: Net, monkeypatch: pytest
     status = apart.run(centre.service.answer(Request(method="GET", path="/v1/status"))).body.decode()
     assert "log/district/1/tile/entries/000.p/" in status and "Input/output error" in status
     assert str(apart.base) not in status
+
+
+def faults_in(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [vars(record)["fields"]["detail"] for record in caplog.records if record.msg == "folder.fault"]
+
+
+def cosigned_size(peer: Peer) -> int:
+    return peer.node.witnessing.witness.latest("test/district/1").size
+
+
+def test_a_folder_whose_entries_arrive_after_its_checkpoint_is_read_again(apart: Net) -> None:
+    """Somebody copies the folder by hand, in the order of the names."""
+    centre, district, _ = apart.peers.values()
+    fill(district, "anna")
+    put(apart, "district")
+    tiles = folder_of(apart, "district") / "log/district/1/tile"
+    on_the_way = tiles.rename(apart.base / "on the way")
+    apart.wait(3)
+    assert centre.held("district") == 0
+    on_the_way.rename(tiles)
+    apart.wait(70)
+    assert cosigned_size(centre) == district.held("district")
+    assert not centre.node.replicas.pull_errors
+
+
+def test_a_node_says_once_why_it_cannot_cosign_a_folder_and_cosigns_later(
+    apart: Net, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Nobody asks this witness again, and the folder stays as it is while the clock is corrected."""
+    centre, district, _ = apart.peers.values()
+    fill(district, "anna")
+    centre.clock_off_s = -5 * 3600
+    put(apart, "district")
+    apart.wait(130)
+    assert cosigned_size(centre) == 0
+    centre.clock_off_s = 0
+    apart.wait(70)
+    assert cosigned_size(centre) == district.held("district")
+    [fault] = faults_in(caplog)
+    assert "clock" in fault
+
+
+def test_a_folder_without_faults_is_read_only_once(apart: Net, monkeypatch: pytest.MonkeyPatch) -> None:
+    fill(apart.peers["district"], "anna")
+    put(apart, "district")
+    apart.wait(3)
+    checked = list[bytes]()
+    witness = apart.peers["centre"].node.witnessing.witness
+    monkeypatch.setattr(witness, "cosign_held", lambda note, _: checked.append(note))
+    apart.wait(70)
+    assert not checked
+    fill(apart.peers["sport"], "vera")
+    put(apart, "sport")
+    apart.wait(3)
+    assert checked

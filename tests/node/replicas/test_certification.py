@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ledger.errors import LedgerError, VerificationError
+from ledger.errors import LedgerError, StoreError, VerificationError
 from ledger.governance.quorum import is_certified, is_certified_by_cards, parse_card_entries
 from ledger.governance.roster import quorum_of
 from ledger.origin import Origin
@@ -300,13 +300,15 @@ def test_nodes_that_never_meet_certify_by_files(three: WitnessNodes) -> None:
     """A node cosigns a copy unasked, and the copy carries the cosignature back."""
     for owner in three.nodes:
         three.pending(owner)
-    by_wrong_clock, *twice = ((HOUR - 5) * 3600, NOW_S, NOW_S)
     for node in three.nodes.values():
-        origins = [replica.origin for replica in node.replicas.newest.values()]
-        for now_s, size in ((by_wrong_clock, 0), *((now_s, 2) for now_s in twice)):
-            for origin in origins:
-                node.witnessing.cosign_newest(origin, now_s)
-            assert [node.witnessing.witness.latest(str(origin)).size for origin in origins] == [size, size]
+        witnessing = node.witnessing
+        for origin in [replica.origin for replica in node.replicas.newest.values()]:
+            with pytest.raises(StoreError, match="5 hours ahead"):
+                witnessing.cosign_newest(origin, (HOUR - 5) * 3600)
+            assert witnessing.witness.latest(str(origin)).size == 0
+            for _ in range(2):
+                witnessing.cosign_newest(origin, NOW_S)
+                assert witnessing.witness.latest(str(origin)).size == 2
     for copy in ("sport", "centre"):
         shown = file(three, copy, "checkpoint")
         assert shown is not None
