@@ -17,11 +17,13 @@ from node.service.process import serve
 def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]]:
     """Start the node in a thread, yield it with its URL, and stop it afterwards.
 
-    Startup errors are re-raised.
+    If the node cannot start, its error is raised at once. If it fails later, its error is raised when the
+    block ends, in place of any error that the failure has caused there.
     """
     started: SimpleQueue[str | BaseException] = SimpleQueue()
     nodes: list[Node] = []
     stops: list[Callable[[], object]] = []
+    failures: list[BaseException] = []
 
     def open_and_keep() -> Node:
         nodes.append(open_node(config, passphrase, is_vouched=False))
@@ -35,6 +37,7 @@ def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]
         try:
             serve(config, open_and_keep, started.put, await_end)
         except BaseException as error:  # noqa: BLE001 - raised again in the caller's thread
+            failures.append(error)
             started.put(error)
 
     thread = Thread(target=run, daemon=True)
@@ -48,3 +51,5 @@ def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]
         if thread.is_alive():
             stops[-1]()
         thread.join()
+        if failures:
+            raise failures[0]
