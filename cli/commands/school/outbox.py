@@ -166,11 +166,21 @@ def _try_to_send(
 
 
 def _remind_of_notes(session: Session) -> None:
-    """Remind the user to destroy notes about records that a family no longer shares, if the nodes answer."""
+    """Remind the user to destroy notes about records that a family no longer shares."""
     try:
-        output.remark(*map(destroy_reminder, fetch_ended_shares(session)))
+        status = fetch_ended_shares(session)
     except DamagedWorkspace as error:  # the entries are sent, and their result must still be shown
         output.remark(say("warning: {warning}", output.text_of(error)))
+        return
+    output.remark(*map(destroy_reminder, status.ended))
+    for agency, reason in status.unanswered.items():
+        output.remark(
+            say(
+                "warning: could not ask {agency} whether families still share their records: {reason}",
+                agency=agency,
+                reason=output.text_of(reason),
+            )
+        )
 
 
 def _refused_entries(outbox: Outbox) -> list[OutboxEntry]:

@@ -172,22 +172,33 @@ def asked_before(session: Session) -> list[AnsweredQuery]:
     return list(QUERIES.read(session.store))
 
 
-def fetch_ended_shares(session: Session) -> list[AnsweredQuery]:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SharingStatus:
+    """What the nodes have said about earlier queries."""
+
+    ended: list[AnsweredQuery]
+    """The queries whose sharing has ended."""
+    unanswered: dict[str, LedgerError]
+    """Why a node gave no answer, by agency."""
+
+
+def fetch_ended_shares(session: Session) -> SharingStatus:
     """Ask the nodes for each query whether the family has ended the sharing.
 
-    Returns the ended queries. A node that does not answer does not stop the other requests.
+    A node that does not answer does not stop the other requests.
     """
     queries = asked_before(session)
     today = session.now().date().isoformat()
+    unanswered = dict[str, LedgerError]()
     for place, asked in enumerate(queries):
         if not asked.ended:
             try:
                 answer = _ask(session, asked.agency, bytes.fromhex(asked.share), "ended")
                 queries[place] = replace(asked, ended=_end_day_in(answer), checked=today)
-            except LedgerError:
-                continue  # the office shows `checked`, the day of the node's last answer
+            except LedgerError as error:
+                unanswered[asked.agency] = error
     QUERIES.write(session.store, queries)
-    return [asked for asked in queries if asked.ended]
+    return SharingStatus(ended=[asked for asked in queries if asked.ended], unanswered=unanswered)
 
 
 def report_destroyed(session: Session, queries: Sequence[AnsweredQuery]) -> None:

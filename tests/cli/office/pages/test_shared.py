@@ -88,6 +88,7 @@ def test_sending_reminds_of_notes_once_the_sharing_has_ended(tmp_path: Path, nod
     QUERIES.write(sport.store, [former, *QUERIES.read(sport.store)])
     told = sport.type("outbox", "send").stderr
     assert "destroy all your notes" in told and number[-4:] in told and "pledger office" in told
+    assert "could not ask gone whether" in told and "could not ask district" not in told
     assert [share["keeping"] for share in parties.slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
     with sport.store.writing() as database:
         database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
