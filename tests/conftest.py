@@ -1,4 +1,4 @@
-"""Shared fixtures, and the settings of every test: English messages, cheap key files, a clean environment."""
+"""Shared fixtures, and the settings of every test: its clock, language, key files and environment."""
 
 import gc
 import os
@@ -14,6 +14,7 @@ from ledger import crypto
 from pledger import i18n
 from pledger.base import keyfile
 from pledger.sheets import formats, reader
+from tests import clock
 from tests.support import ports
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.disk_failures import small_disk
@@ -39,6 +40,7 @@ __all__ = [
 ]
 
 pytest.register_assert_rewrite("tests.support.both_verifiers")
+clock.start()
 
 # A busy machine is no defect. CI tries the same examples each time, unless RANDOM_SEEDS is set.
 settings.register_profile(
@@ -59,8 +61,7 @@ for variable in [name for name in os.environ if name.startswith("PLEDGER_")]:
 os.environ["PLEDGER_ROOT_PASSPHRASE"] = ROOT_PASSPHRASE
 os.environ[i18n.VARIABLE] = "en"  # child processes too, whatever language the computer speaks
 # Key files made in this process open in 10 ms instead of 100: most tests type several commands.
-assert keyfile.write_key_file.__kwdefaults__ is not None
-keyfile.write_key_file.__kwdefaults__["cost"] = keyfile.OFFLINE = keyfile.COST_MIN
+keyfile.DEFAULT_COST = keyfile.OFFLINE = keyfile.COST_MIN
 # And argon2id derives each of them once, however often a test opens the file.
 crypto.passphrase_key = cache(crypto.passphrase_key)
 # A child process for each of some thousand lists would take minutes. tests/pledger/sheets/test_reader.py
@@ -110,3 +111,10 @@ def _own_home() -> Iterator[None]:
 def _english() -> None:
     """A test that chose another language leaves none behind."""
     i18n.use("en")
+
+
+@pytest.fixture(scope="module")
+def real_clock() -> Iterator[None]:
+    """For a module that tests what has to work in any year. Name it in the module's ``pytestmark``."""
+    with clock.real():
+        yield

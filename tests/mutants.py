@@ -24,6 +24,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests import clock
+
 ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
 """The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
@@ -218,7 +220,7 @@ def main(names: Sequence[str]) -> int:
 
 def _run(words: Sequence[str], tree: Path, limit_s: int = LIMIT_S) -> subprocess.CompletedProcess[str]:
     environment = os.environ | {
-        "PYTHONPATH": str(tree),
+        "PYTHONPATH": clock.python_path(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),
         "HYPOTHESIS_NO_PLUGINS": "1",  # or each start would import trio, which comes with Selenium
     }

@@ -17,12 +17,13 @@ from ledger.tlog.note import format_vkey, verifier_of
 from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
+from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.distribution import build, install, run
 from tests.support.operator_commands import founded
 from tests.support.programs import english_clerk
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_clock")]
 
 ROOT = Path(__file__).parents[1]
 NOT_PYTHON = {
@@ -109,7 +110,7 @@ def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
     for name in ("cli.py", "node.py"):
         (program / name).write_text("raise SystemExit('a module of the program was imported')")
     (program / "notice.txt").write_text("What is recorded about your child")
-    for name, value in (clerk.environment() | {"PYTHONPATH": str(program)}).items():
+    for name, value in (clerk.environment() | clock.variables(program)).items():
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("PATH", str(installed / "bin"), prepend=os.pathsep)
 

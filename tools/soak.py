@@ -39,6 +39,7 @@ from ledger.verify.ledger import verify
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.drafts.curricula import curricula
+from tests import clock
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.ports import free_ports
@@ -379,4 +380,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    clock.start()
     main()

@@ -24,6 +24,8 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.ui import WebDriverWait
 
+from tests import clock
+
 PROGRAMS = ("chromium", "chromedriver")
 DEADLINE_S = 30
 TABS_MAX = 80
@@ -104,6 +106,11 @@ class Browser:
         if profile is not None:
             options.add_argument(f"--user-data-dir={profile}")
         self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService(driver))
+        self._prepare_tab()
+
+    def _prepare_tab(self) -> None:
+        script = {"source": clock.browser_script()}
+        self.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", script)
         self.resize(1280)
 
     def allow_script(self, *, is_allowed: bool) -> None:
@@ -119,7 +126,7 @@ class Browser:
         """Go on in a new tab, and yield the tab before. At the end, close all other tabs."""
         before = self.driver.current_window_handle
         self.driver.switch_to.new_window("tab")
-        self.resize(1280)
+        self._prepare_tab()
         try:
             yield before
         finally:

@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 import websocket
 
+from tests import clock
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.ports import free_ports
 
@@ -32,6 +33,7 @@ class Firefox:
         self._pdf = pdf
         self._numbers = itertools.count()
         self._send("session.new", capabilities={})
+        self._send("script.addPreloadScript", functionDeclaration=f"() => {clock.browser_script()}")
         self._tab = self._send("browsingContext.getTree")["contexts"][0]["context"]
 
     def open(self, address: str) -> None:

@@ -1,4 +1,4 @@
-"""Runs ``pledger`` with an office whose calendar shows 3 September 2025. Signatures have the real time."""
+"""Runs ``pledger`` with an office whose calendar shows 3 September 2025. Signatures keep their time."""
 
 from __future__ import annotations
 

@@ -17,6 +17,8 @@ from pledger.workspace.recording.checks import DOUBTS
 from tests.docs.named_tests import ROOT
 from tests.support.ports import free_ports
 
+pytestmark = pytest.mark.usefixtures("real_clock")
+
 PAGE = (ROOT / "docs" / "API.md").read_text("utf-8")
 
 

@@ -14,6 +14,8 @@ from tests.support.office_client import OfficeClient
 from tests.support.ports import usual_ports
 from tests.support.terminal import terminal
 
+pytestmark = pytest.mark.usefixtures("real_clock")
+
 COMMAND = re.compile(r"(?ms)^cat .*?^END$|^[^\n]+")
 ANSWERS = {
     "Number (Enter to skip)": "1",

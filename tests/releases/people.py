@@ -8,7 +8,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -29,15 +28,8 @@ class Clock:
     def __init__(self, patch: pytest.MonkeyPatch, start: datetime.datetime) -> None:
         self._offset_s = start.timestamp() - time.time()
         real = time.time
-
-        class Moved(datetime.datetime):
-            @classmethod
-            def now(cls, tz: datetime.tzinfo | None = None) -> Any:
-                return datetime.datetime.fromtimestamp(time.time(), tz)
-
         patch.setattr(time, "time", lambda: real() + self._offset_s)
         patch.setattr(time, "time_ns", lambda: int(time.time() * 10**9))
-        patch.setattr(options, "datetime", SimpleNamespace(**vars(datetime) | {"datetime": Moved}))
 
     def advance(self, **span: float) -> None:
         """Let time pass, given as for `datetime.timedelta`."""

@@ -7,7 +7,7 @@ from tests.support import clerks
 
 
 def enrol_in_2024(patch: pytest.MonkeyPatch) -> None:
-    """Let class lists be read as in the school year 2024/2025. Signatures have the real time."""
+    """Let class lists be read as in the school year 2024/2025. Signatures keep their time."""
     patch.setattr(enrolment, "school_year", lambda _: "2024/2025")
     patch.setattr(clerks, "ROSTER", clerks.ROSTER_2024)
 

@@ -8,10 +8,6 @@ from contextlib import ExitStack
 
 import pytest
 
-from cli.commands.agency import registrar
-from cli.commands.school import outbox, workspace
-from cli.terminal import options, prompts
-from tests.support import family_slips, office_client
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import stopped_node
 
@@ -20,17 +16,16 @@ DAY_S = 24 * HOUR_S
 
 
 class MovedClock:
-    """The real time plus an offset. The clock begins at the next noon, so that no test spans midnight."""
+    """The tests' clock plus an offset. It begins at the next noon, so that no test spans midnight."""
 
     def __init__(self, patch: pytest.MonkeyPatch, agency: Agency, nodes: Nodes, *others: Agency) -> None:
         self._agencies = (agency, *others)
         self._nodes = nodes
         self._offset_s = 0
-        time_ns, time_s, now = time.time_ns, time.time, options.now
+        time_ns = time.time_ns
+        time_s = time.time
         patch.setattr(time, "time_ns", lambda: time_ns() + self._offset_s * 10**9)
         patch.setattr(time, "time", lambda: time_s() + self._offset_s)
-        for module in (outbox, registrar, workspace, prompts, family_slips, office_client):
-            patch.setattr(module, "now", lambda: now() + datetime.timedelta(seconds=self._offset_s))
         self._advance(0, DAY_S + (DAY_S // 2 - int(time_s())) % DAY_S)
 
     def later(self, days: int) -> None:

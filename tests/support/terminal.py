@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
+from tests import clock
 from tests.support.agencies import DEADLINE_S, REPOSITORY
 
 _DONE = re.compile(r"<(\d+)>\$ ")
@@ -72,7 +73,7 @@ def terminal(folder: Path, language: str, answers: Answers, secrets: Answers) ->
     environment = {
         "HOME": str(home),
         "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}",
-        "PYTHONPATH": str(REPOSITORY),
+        **clock.variables(REPOSITORY),
         "PYTHONUTF8": "1",
         "LANG": {"en": "en_GB.UTF-8", "ru": "ru_RU.UTF-8"}[language],
         "TERM": "xterm",

@@ -21,6 +21,7 @@ from typing import Any
 
 import pytest
 
+from tests import clock
 from tests.support.agencies import DEADLINE_S
 from tests.support.distribution import INSTALLATION_S, build, run
 from tools.installer.program import build_installer
@@ -56,6 +57,7 @@ class Windows:
         self.profile = folder / "wine/drive_c/users" / USER
         self.installer = folder / "setup.exe"
         self._environment = {
+            **clock.variables(),
             "PATH": os.environ["PATH"],
             "HOME": str(folder),
             "USER": USER,
@@ -85,7 +87,17 @@ class Windows:
 
         Unlike Windows, Wine writes a shortcut's path only in the code page, which must have the user's name.
         """
-        return self.control("wine", str(self.installer), "/S", locale=RUSSIAN)
+        code = self.control("wine", str(self.installer), "/S", locale=RUSSIAN)
+        if code == 0:
+            self._share_clock()
+        return code
+
+    def _share_clock(self) -> None:
+        """Put the installed Python on the tests' clock. It ignores PYTHONPATH."""
+        program = self.profile / INSTALLED / "program"
+        shutil.copy(clock.FOLDER / "sitecustomize.py", program / "packages")
+        [paths] = program.glob("*._pth")
+        paths.write_text(paths.read_text() + "import site\n")
 
     @contextlib.contextmanager
     def start(

@@ -16,6 +16,7 @@ from contextlib import closing
 from pathlib import Path
 from types import ModuleType
 
+from tests import clock
 from tools.bench import report, scale, summary
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Result, Size, compile_packages, scratch_folder
@@ -90,4 +91,5 @@ def _module(part: str) -> ModuleType:
 
 
 if __name__ == "__main__":
+    clock.start()
     main()

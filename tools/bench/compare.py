@@ -23,6 +23,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
+from tests import clock
 from tests.support.agencies import REPOSITORY
 from tools.bench import report, starting
 from tools.bench.__main__ import PARTS
@@ -222,4 +223,5 @@ def _worker(side: Side, part: str, sizes: Mapping[str, object], folder: Path, si
 
 
 if __name__ == "__main__":
+    clock.start()
     main()

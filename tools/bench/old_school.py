@@ -20,6 +20,7 @@ from itertools import cycle, product
 from pathlib import Path
 
 from pledger.workspace.catch_up import Watch, fetch_digest
+from tests import clock
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient
@@ -284,4 +285,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    clock.start()
     main()

@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 
+from tests import clock
 from tests.support.agencies import REPOSITORY
 from tools.bench.libsodium import CORES
 from tools.bench.measuring import Measurement, Result, Size, measure
@@ -37,8 +38,10 @@ def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> str:
     head, *body = zip(*columns, strict=True)
     lines = map(_line, [head, ("---", *["---:"] * (len(head) - 1)), *body])
     revision = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=REPOSITORY, text=True)
+    with clock.real():
+        today = datetime.date.today()
     caption = (
-        f"Measured on {datetime.date.today()} at revision {revision.strip()}, "
+        f"Measured on {today} at revision {revision.strip()}, "
         f"with {CORES} cores and Python {platform.python_version()}."
     )
     text = "\n".join([caption, "", *lines])

@@ -7,7 +7,6 @@ files and the check before signing are left out, because they would double the t
 
 from __future__ import annotations
 
-import datetime
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
@@ -23,6 +22,7 @@ from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.store.register import NOBODY, PupilNames
 from pledger.workspace.sync.delivery import sign_records
 from pledger.workspace.sync.session import Session
+from tests import clock
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of
 from tests.support.memory_ledger import portfolio_of
@@ -34,7 +34,7 @@ _CODES = [names[0].lstrip("~") for names in curricula()["ru"]]
 SUBJECTS = _CODES[:10]
 _OTHER_SUBJECTS = _CODES[10:20]
 TERMS = ("q1", "q2", "q3", "q4")
-YEAR = int(school_year(datetime.date.today())[:4])
+YEAR = int(school_year(clock.START.date())[:4])
 """The year in which the current school year began."""
 YEARS_KEPT = 4
 """Earlier school years whose marks are still kept."""

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
+from tests import clock
 from tests.support.agencies import REPOSITORY
 from tools.bench.measuring import Measurement, Size, children_s, processor_s
 
@@ -45,7 +46,7 @@ def run_python(tree: Path, *arguments: str, libraries: Path | None = None) -> fl
 
 def environment(tree: Path, libraries: Path | None = None) -> dict[str, str]:
     """Return an environment in which Python finds the code in ``tree`` before the installed code."""
-    return {**os.environ, "PYTHONPATH": os.pathsep.join(str(path) for path in (tree, libraries) if path)}
+    return {**os.environ, "PYTHONPATH": clock.python_path(tree, libraries)}
 
 
 def _first_page(scratch: Path) -> float:

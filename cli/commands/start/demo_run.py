@@ -184,5 +184,4 @@ def wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str,
         )
 
     run.wait(is_certified)
-    run.tell("every node has copied all three logs, and a quorum has cosigned every entry")
     return sizes

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import csv
 import re
+from datetime import date
 from importlib import resources
 
 import pytest
 
+from cli.samples.dates import brought_up_to
 from tests.support.clerks import NOTICE_2026, Computer
 from tests.support.list_files import RECORD_SCHEMA
 
@@ -59,3 +61,16 @@ def test_some_children_stand_in_several_rosters_under_other_local_ids() -> None:
     ids = [{row["local_id"] for row in rows} for rows in rosters]
     assert names[0] & names[1] & names[2] and names[1] - names[0] and names[2] - names[0]
     assert not (ids[0] & ids[1]) and not (ids[0] & ids[2]) and not (ids[1] & ids[2])
+
+
+@pytest.mark.parametrize(
+    ("today", "moved"),
+    [
+        (date(2027, 8, 31), "2026/2027;2026-09-01;2026-10-14;2024-03-21"),
+        (date(2027, 9, 1), "2027/2028;2027-09-01;2027-09-01;2025-03-21"),
+        (date(2028, 2, 29), "2027/2028;2027-09-01;2027-10-14;2025-03-21"),
+    ],
+)
+def test_the_demo_moves_dates_into_the_school_year_but_not_beyond_today(today: date, moved: str) -> None:
+    written = "2026/27;2026-09-01;2026-10-14;2024-03-21"
+    assert brought_up_to(today, f"{written};MATH-2026/110") == f"{moved};MATH-2026/110"

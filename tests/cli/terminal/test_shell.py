@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import clock
 from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
 from tests.support.source_texts import ROOT, trees, walk
@@ -26,14 +27,14 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with a program called ``pledger``, as an installation has one."""
     path = tmp_path_factory.mktemp("bin")
     program = path / "pledger"
-    program.write_text(f'#!/bin/sh\nPYTHONPATH="{ROOT}" exec "{sys.executable}" -m cli.main "$@"\n')
+    program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m cli.main "$@"\n')
     program.chmod(0o755)
     return path
 
 
 def environment(folder: Path, **more: str) -> dict[str, str]:
     """Return the variables of a shell that finds this ``pledger`` first."""
-    kept = {name: os.environ[name] for name in ("HOME", "LANG") if name in os.environ}
+    kept = {name: os.environ[name] for name in ("HOME", "LANG") if name in os.environ} | clock.variables(ROOT)
     return {**kept, "PATH": f"{folder}:{os.environ['PATH']}", "PLEDGER_LANG": "en", "TERM": "xterm", **more}
 
 

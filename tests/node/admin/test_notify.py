@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
 import tempfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
 
@@ -61,7 +60,7 @@ def test_each_change_is_told_once(agency: Agency, nodes: Nodes, mailbox: Path) -
         agency.directory.parent / "apart",
     )
     for days, is_news in ((3, True), (14, False)):
-        os.utime(last, (time.time() - days * 86_400,) * 2)
+        clock.set_age(last, days * 86_400)
         assert (new_mail(agency, mailbox) is not None) == is_news
     (agency.directory / "node.toml").write_text("")
     assert "apart/node.toml" in str(new_mail(agency, mailbox))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import sys
+import shlex
 import tarfile
 from pathlib import Path
 from urllib.request import urlopen
@@ -20,10 +20,10 @@ pytestmark = pytest.mark.usefixtures("without_npm")
 PINNED = "self.nacl = 'pinned'"
 OTHER = "self.nacl = 'other'"
 FAKE_NPM = """\
-#!{python}
-import os, shutil, sys
-assert "--ignore-scripts" in sys.argv and os.getcwd() == "/"
-shutil.copy({package!r}, sys.argv[sys.argv.index("--pack-destination") + 1])
+#!/bin/sh
+case "$PWD $*" in "/ "*--ignore-scripts*) ;; *) exit 1 ;; esac
+while [ "$1" != --pack-destination ]; do shift; done
+cp {package} "$2"
 """
 """Delivers only if it is told to run no scripts, and is started where nobody can have planted settings."""
 
@@ -46,7 +46,7 @@ def let_npm_deliver(script: str | None, folder: Path, monkeypatch: pytest.Monkey
     if script is not None:
         with tarfile.open(package, "w:gz") as archive:
             archive.add(file_with(script, folder), f"package/{tweetnacl.FILE.name}")
-    npm.write_text(FAKE_NPM.format(python=sys.executable, package=str(package)))
+    npm.write_text(FAKE_NPM.format(package=shlex.quote(str(package))))
     npm.chmod(0o755)
     monkeypatch.setattr("node.admin.tweetnacl.NPM", str(npm))
 

@@ -15,6 +15,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from tests import clock
 from tools.bench import appending, big_tree, replicating, report, verifying
 from tools.bench.measuring import Measurement, Result, Size, scratch_folder
 from tools.bench.peers import git, rows, servers
@@ -114,4 +115,5 @@ def _is_ready(peer: NodePeer, scratch: Path, count: int) -> bool:
 
 
 if __name__ == "__main__":
+    clock.start()
     main(sys.argv[1:])

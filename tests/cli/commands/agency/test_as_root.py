@@ -17,6 +17,7 @@ from cli.terminal import output
 from ledger.errors import StoreError
 from node.directory.stored_passphrase import stored_passphrase_path
 from pledger.base import system
+from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
 from tests.support.permissions import NOBODY, give_away
@@ -170,7 +171,7 @@ def test_a_python_that_the_owner_cannot_read_changes_nothing(
     shutil.copytree(library, copy, ignore=shutil.ignore_patterns("test", "site-packages", "config-*"))
     (copy / closed).chmod(0o700)
     paths = [str(Path(system.__file__).parents[2]), sysconfig.get_path("purelib")]
-    variables = {**os.environ, "PYTHONHOME": str(server / "python"), "PYTHONPATH": os.pathsep.join(paths)}
+    variables = {**os.environ, "PYTHONHOME": str(server / "python"), **clock.variables(*paths)}
     before = {path: path.stat().st_mtime_ns for path in agency.directory.rglob("*")}
     for words in (
         (

@@ -19,6 +19,7 @@ import pytest
 from cli.office.run import run_office
 from cli.office.web.access import FILE, address_in, lock_single_instance
 from cli.terminal.options import now
+from tests import clock
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.memory_ledger import World
 from tests.support.office_client import OfficeClient
@@ -131,7 +132,7 @@ def test_the_icon_needs_no_streams(home: Path, tmp_path: Path) -> None:
     browser.write_text(f'#!/bin/sh\necho "$1" > {told}.new && mv {told}.new {told}\n')
     browser.chmod(0o700)
     code = "import sys; sys.stdin = sys.stdout = sys.stderr = None; from cli.main import office; office()"
-    environment = os.environ | {"PLEDGER_HOME": str(home), "BROWSER": str(browser), "PYTHONPATH": str(ROOT)}
+    environment = os.environ | {"PLEDGER_HOME": str(home), "BROWSER": str(browser), **clock.variables(ROOT)}
     with subprocess.Popen([sys.executable, "-c", code], env=environment) as process:
         wait_for(lambda: told.exists() or process.poll() is not None, "the browser")
         client = OfficeClient(address=told.read_text().strip())
@@ -147,7 +148,7 @@ def test_the_office_runs_while_a_browser_does_not_end(home: Path, tmp_path: Path
     browser, said = tmp_path / name, tmp_path / "said"
     browser.write_text(f"#!/bin/sh\ntest {name} = own && echo $1 > {said}\nexec /bin/sleep 600\n")
     browser.chmod(0o700)
-    environment = {"PATH": str(tmp_path), "TERM": "xterm", "PLEDGER_HOME": str(home), "PYTHONPATH": str(ROOT)}
+    environment = {"PATH": str(tmp_path), "TERM": "xterm", "PLEDGER_HOME": str(home), **clock.variables(ROOT)}
     if name == "own":
         environment["BROWSER"] = str(browser)
     command = [sys.executable, "-m", "cli.main", "office"]

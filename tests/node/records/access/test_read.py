@@ -27,6 +27,7 @@ from node.store.sqlite import SqliteDatabase
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument, parse_problem
 from pledger.protocol.signed_request import Read, ask_read, ask_staff
+from tests import clock
 from tests.simulator.rereading import Tree
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark
 from tests.support.canaries import forms
@@ -455,7 +456,7 @@ def test_kill_9_at_the_moment_of_the_erasure(tmp_path: Path, moment: str, state:
     ended = subprocess.run(
         [sys.executable, "-c", script, str(other)],
         cwd=REPOSITORY,
-        env=os.environ | {"PYTHONPATH": str(REPOSITORY)},
+        env=os.environ | clock.variables(REPOSITORY),
         timeout=60,
     )
     assert ended.returncode == -signal.SIGKILL

@@ -14,7 +14,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -36,6 +35,7 @@ from pledger.workspace.feed.decisions import decide_cases, open_cases
 from pledger.workspace.store.feed_cases import Decision, FeedCase, FeedList
 from pledger.workspace.store.subjects import read_lists
 from pledger.workspace.sync.session import Session
+from tests.clock import python_path, set_age
 from tests.docs.guides import read_guide
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
@@ -83,7 +83,7 @@ class School:
             exchange(session)
             folder = Path(read_colleagues(session.store).folder)
         for path in folder.glob("*/*"):  # the file system does not follow a moved clock
-            os.utime(path, (time.time(), time.time()))
+            set_age(path, 0)
 
     def decide(self, reason: str, decision: Decision) -> None:
         with at_work(self.clerk) as session:
@@ -552,7 +552,12 @@ def test_the_manuals_recipe_for_psql_runs_against_postgresql(
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"], str(postgres.programs)])
     database, folder = postgres.new_database(), school.feed.folder
     variables = {"PATH": path, "JOURNAL_DATABASE": database, "PGCLIENTENCODING": "UTF8"}
-    environment = {**os.environ, **school.feed.environment(), **variables, "PYTHONPATH": str(REPOSITORY)}
+    environment = {
+        **os.environ,
+        **school.feed.environment(),
+        **variables,
+        "PYTHONPATH": python_path(REPOSITORY),
+    }
     [query], [recipe] = re.findall("```sql\n(.+?)```", MANUAL, re.DOTALL), re.findall("(?m)^psql .+", MANUAL)
     recipe = recipe.replace("2027-07-31", str(prompts.now().date() + timedelta(days=1)))
     (folder / "marks.sql").write_text(query, encoding="utf-8")
