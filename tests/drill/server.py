@@ -195,7 +195,10 @@ class Server:
 
     def _back_up(self) -> Screen:
         """Run the backup's unit, which prints into the journal and not onto the screen."""
-        wait_for(lambda: not any(self.backups.glob(time.strftime("*-%H%M%S.*", time.gmtime()))), "a new name")
+        wait_for(
+            lambda: not any(self.backups.glob(time.strftime("*-%H%M%S.*", time.gmtime(time.time())))),
+            "a new name",
+        )
         places = ("--to", self.backups, "--keys", self.key_copy)
         journal = self.pledger("node", "backup", "--dir", self.directory, *places)
         self.note(journal.text.partition("\n")[0])
