@@ -395,6 +395,20 @@ _TABLE: tuple[
         "bundle",
         "the record is not in the entry that its proof refers to",
     ),
+    (
+        "record.hidden",
+        "record",
+        VerificationError,
+        "owner",
+        "a node has left a record out of the inventory that it signed for a family",
+    ),
+    (
+        "record.disputed",
+        "record",
+        VerificationError,
+        "author",
+        "the record is certified, but its agency has reported the key stolen",
+    ),
 )
 
 RULES: dict[str, Rule] = {row[0]: Rule(*row) for row in _TABLE}

@@ -11,7 +11,7 @@ from ledger.errors import VerificationError
 from ledger.governance.roster import Roster
 from ledger.proofs.record_proof import parse_record_proof
 from ledger.records.award_texts import LANGUAGES, award_texts
-from ledger.records.credential import SignedAward, is_award, parse_award
+from ledger.records.credential import SignedAward, parse_award
 
 
 def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
@@ -20,7 +20,7 @@ def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
     Proof and signature are not checked yet. Raises `Malformed` for a changed file, and `VerificationError` if
     the award's text is not that of its record.
     """
-    proof, signed = parse_award(data) if is_award(data) else (data, None)
+    proof, signed = parse_award(data) if data.lstrip().startswith(b"{") else (data, None)
     if signed is not None:
         shown = parse_record_proof(proof).shown
         texts = [award_texts(shown.kind, shown.fields, language) for language in LANGUAGES]

@@ -35,19 +35,19 @@ class Checkpoints:
         """The files that the log's key signed, and whose root matches the leaves."""
         self._files = files
         self._found = files.found
-        self._raws: dict[str, bytes] = {}
+        self.raws: dict[str, bytes] = {}
 
     def read(self, transitions: Iterable[int]) -> None:
         """Read the usual files, and the transition files of these roster versions."""
         for file in ("checkpoint", *COSIGNED_FILES, *map(transition_file, transitions)):
             if (raw := self._files.read(file)) is not None:
-                self._raws[file] = raw
-        for file, raw in self._raws.items():
+                self.raws[file] = raw
+        for file, raw in self.raws.items():
             try:
                 self.claims[file] = read_claim(raw)
             except LedgerError as error:
                 self._found.add("checkpoint.form", f"{self._files.path(file)}: {error}", file=file)
-        if "checkpoint" not in self._raws:
+        if "checkpoint" not in self.raws:
             self._files.report_missing("checkpoint")
 
     def check(self, state: ChainState, roots: Roots, *, has_all_leaves: bool) -> None:
@@ -86,7 +86,7 @@ class Checkpoints:
     def _open(self, file: str, key: note.NoteVerifier) -> note.Note | None:
         """Return a file's note if ``key`` signed it; otherwise report that, and return None."""
         try:
-            _, signed = open_checkpoint(self._raws[file], key)
+            _, signed = open_checkpoint(self.raws[file], key)
         except LedgerError as error:
             self._found.add("checkpoint.signature", f"{self._files.path(file)}: {error}", file=file)
             return None

@@ -20,8 +20,9 @@ from typing import Any
 
 from ledger.crypto import VerifyMany, verify_many
 from ledger.errors import Malformed, Violation
-from ledger.forks.standing import RosterLimits
+from ledger.forks.standing import RosterLimits, limits_of
 from ledger.governance.authorization import SignedCard, cards_by_hash
+from ledger.governance.quorum import head_in
 from ledger.governance.roster import (
     Roster,
     members_of,
@@ -29,23 +30,24 @@ from ledger.governance.roster import (
 from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, RosterPath, Source, format_tree_path, parse_tree_path
 from ledger.log.state import open_log
-from ledger.origin import Head, Origin, parse_origin
+from ledger.origin import Head, Origin
 from ledger.rules import violation
 from ledger.sentence import Sentence
-from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import Note
 from ledger.tlog.tiles import TILE_WIDTH, Tile
 from ledger.verify import report
-from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
+from ledger.verify.agency import AgencyVerifier, witnesses_of
 from ledger.verify.agency_tree import AgencyTree
 from ledger.verify.entry_index import Scratch
 from ledger.verify.fast_path import JudgeAhead, judge_later
 from ledger.verify.references import outdated_logs
 from ledger.verify.report import PROBLEMS_MAX, Check, Level, LogProblem, Report
-from ledger.verify.rosters import read_rosters, unchecked_signatures
+from ledger.verify.rosters import unchecked_signatures
+from ledger.verify.trust import Trust, TrustedSource, retired_text, trust_in
 
 OTHER_LEDGER = "roster.ledger_id"
 """The rule that is broken if the files belong to another ledger. The report then has no other problem."""
+_OLDER = Sentence("these files end at roster version {version}, but this computer knows a later one")
 
 
 def quiet(origin: str, done: int, size: int) -> None:
@@ -61,14 +63,14 @@ class Audit:
     agencies: Sequence[AgencyVerifier] = ()
 
 
-def verify(source: Source, ledger_id: bytes, **options: Any) -> Report:
+def verify(source: Source, ledger: Trust | bytes, **options: Any) -> Report:
     """Verify a ledger's published files in ``source``, and return the report of `audit`."""
-    return audit(source, ledger_id, **options).report
+    return audit(source, ledger, **options).report
 
 
 def audit(
     source: Source,
-    ledger_id: bytes,
+    ledger: Trust | bytes,
     *,
     level: Level | None = "leaf",
     check_signatures: VerifyMany = verify_many,
@@ -80,19 +82,25 @@ def audit(
 ) -> Audit:
     """Verify all rosters and logs among a ledger's published files in ``source``.
 
-    ``ledger_id`` is the hash of roster version 1. At the ``level`` ``certified``, each log must also be
+    ``ledger`` is the user's trust, or a ledger id. At the ``level`` ``certified``, each log must also be
     certified to its end. ``check_signatures`` and ``judge_ahead`` can parallelise the work, and never change
     the report. ``scratch`` opens temporary storage; with a real file, memory hardly grows with the logs.
     ``compared`` has log states by agency: the verifiers remember their roots at these sizes, for a later
     comparison. ``more`` has further checkpoints by agency, whose log's signature the caller has checked.
     The level None stands for `default_level`.
     """
-    rosters, violations = read_rosters(source, ledger_id)
+    trust = trust_in(ledger)
+    ledger_id = trust.ledger_id
+    rosters, violations = trust.read(source)
     if violations and violations[0].rule.name == OTHER_LEDGER:
         return Audit(report.problem_report(ledger_id, OTHER_LEDGER, violations[0].detail))
     names = source.names() or []
     violations += _later_versions(names, rosters) if not violations else []
     problems = report.problems_of("", [*_name_violations(names), *violations])
+    if not rosters:
+        return Audit(_report(ledger_id, [], problems, []))
+    trusted = trust.admit(source, rosters)
+    level = level or report.default_level(trusted.rosters)
     agencies = open_agencies(
         source,
         ledger_id,
@@ -106,37 +114,58 @@ def audit(
     compared = compared or {}
     more = more or {}
     for agency in agencies:
-        agency.run([*compared.get(agency.agency, ()), *map(_head_in, more.get(agency.agency, ()))])
+        agency.run([*compared.get(agency.agency, ()), *map(head_in, more.get(agency.agency, ()))])
     cards = cards_of(agencies)
     witnesses = witnesses_of(cards.values())
     warnings = list(unchecked_signatures(source, rosters))
     for agency in agencies:
         agency.certify(cards, more.get(agency.agency, ()))
-        agency.judge(level or report.default_level(rosters), witnesses)
+        agency.judge(level, witnesses)
         problems += agency.problems()
         warnings += agency.warnings()
     outdated, hints = outdated_logs(agencies, cards)
     problems += outdated
     warnings += hints
     warnings += _unread_warnings(names, rosters, agencies)
-    found = report.with_rosters(_report(ledger_id, agencies, problems, warnings), rosters)
-    completed = frozenset(() if violations else _completed_checks(agencies))
-    found = replace(found, completed=completed, rests_on="quorum" if "certified" in completed else "owner")
+    if _blames_replaced_keys(problems, trusted, len(rosters)):
+        return Audit(report.problem_report(ledger_id, "roster.missing", Sentence(_OLDER, len(rosters))))
+    if len(rosters) < len(trusted.rosters):
+        warnings.append(Sentence(_OLDER, len(rosters)))
+    retired = list(_retired_logs(agencies, trusted))
+    if level == "certified":
+        problems += retired
+    completed = frozenset(() if violations else _completed_checks(agencies, is_retired=bool(retired)))
+    found = replace(
+        _report(ledger_id, agencies, problems, warnings),
+        completed=completed,
+        rests_on="quorum" if "certified" in completed else "owner",
+        is_alone=report.default_level(trusted.rosters) == "leaf",
+        caveats=tuple(trusted.caveats()),
+    )
     return Audit(found, rosters, agencies)
 
 
-def _head_in(note: Note) -> Head:
-    checkpoint = parse_checkpoint(note.text)
-    return Head(parse_origin(checkpoint.origin).era, checkpoint.size, checkpoint.root)
+def _blames_replaced_keys(problems: Iterable[LogProblem], ledger: TrustedSource, shown_version: int) -> bool:
+    """Return whether a source blames an agency, but leaves out the vote that has replaced its keys."""
+    blamed = {problem.agency for problem in problems if problem.fault != "bundle"}
+    return any(limits_of(ledger.rosters, agency).version > shown_version for agency in blamed)
 
 
-def _completed_checks(agencies: Sequence[AgencyVerifier]) -> Iterator[Check]:
+def _retired_logs(agencies: Iterable[AgencyVerifier], ledger: TrustedSource) -> Iterator[LogProblem]:
+    for agency in agencies:
+        roster = agency.certified_under
+        if roster is not None and ledger.is_retired(roster):
+            origin = agency.tree.origin(agency.standing.end.era)
+            yield from report.problems_of(str(origin), [violation("log.level", retired_text(roster))])
+
+
+def _completed_checks(agencies: Sequence[AgencyVerifier], *, is_retired: bool) -> Iterator[Check]:
     """Yield the checks that ran to completion. Call only if all roster versions were read."""
     yield "rosters"
     if not all(agency.is_whole for agency in agencies):
         return
     yield from ("entries", "files", "forks")
-    if all(agency.is_certified for agency in agencies):
+    if all(agency.is_certified for agency in agencies) and not is_retired:
         yield "certified"
 
 
@@ -171,15 +200,13 @@ def open_agencies(
     check_signatures: VerifyMany,
     progress: Progress = quiet,
     *,
-    wanted: tuple[str, ProofTarget] | None = None,
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
     reads_all: bool = False,
 ) -> list[AgencyVerifier]:
     """Return a verifier for each agency that the roster versions name, in their order.
 
-    ``wanted`` is an agency and the leaf of its log that a proof is about. With ``reads_all``, hash tiles
-    and vkeys are checked too.
+    With ``reads_all``, hash tiles and vkeys are checked too.
     """
     names = source.names()
     places: dict[str, dict[tuple[int, str], set[int]]] = {}
@@ -207,7 +234,6 @@ def open_agencies(
             progress=progress,
             judge_ahead=judge_ahead,
             scratch=scratch,
-            wanted=wanted[1] if wanted and wanted[0] == agency else None,
             reads_all=reads_all,
         )
         for agency, membership in members_of(rosters).items()
@@ -227,7 +253,7 @@ def certify_alone(
     *,
     with_cosignatures: bool,
 ) -> dict[bytes, SignedCard]:
-    """Certify a single log, ``own``, whose verifier alone has run; return the available cards.
+    """Certify a single log, ``own``, whose verifier has run; return the available cards.
 
     The other logs are read only if the caller asks about cosignatures, or if these choose between branches.
     If they then prove that a later era of ``own`` is missing, that becomes a problem of ``own``.
@@ -235,7 +261,8 @@ def certify_alone(
     needs_others = with_cosignatures or len(own.logs) > 1
     others = [agency for agency in agencies if needs_others and agency is not own]
     for agency in others:
-        agency.run()
+        if not agency.of_era:  # it has not run yet
+            agency.run()
     cards = cards_of(agencies)
     own.certify(cards, more)
     for agency in others:

@@ -35,13 +35,16 @@ def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
     return rosters
 
 
-def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[Violation]]:
+def read_rosters(
+    source: Source, ledger_id: bytes, known: Sequence[Roster] = ()
+) -> tuple[list[Roster], list[Violation]]:
     """Return the valid roster versions in ``source``, and the violation that stopped the reading, if any.
 
     The list ends before the first invalid version. So the list is empty if version 1 is invalid.
+    ``known`` are first versions that the caller has checked; they are not read again.
     """
-    rosters: list[Roster] = []
-    former: set[str] = set()
+    rosters = list(known)
+    former = {agency for roster in known for agency in roster.agencies}
     while len(rosters) < layout.VERSIONS_MAX:
         version = len(rosters) + 1
         files = {}

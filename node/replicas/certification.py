@@ -9,7 +9,7 @@ card, or if the card is the agency's newest. For all other lines only the name i
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from ledger.errors import VerificationError
 from ledger.governance.authorization import PlacedCard, SignedCard, cards_by_hash
@@ -89,7 +89,7 @@ class Certification:
         log's adopts and card are the same."""
         self._main_cards: tuple[list[tuple[PlacedCard, ...]], Cards] = [], {}
         """The cards of each main branch, and a table of all cards by hash."""
-        self._branch_cards: dict[tuple[str, str], tuple[int, Cards]] = {}
+        self._branch_cards: dict[tuple[str, str], tuple[int, dict[bytes, PlacedCard]]] = {}
         """For each further branch (origin and name): the branch's cards, and the size up to which they were
         read."""
 
@@ -107,7 +107,15 @@ class Certification:
         more = [card for cards in sides for card in cards.values() if card != main.get(card.hash)]
         return cards_by_hash([*main.values(), *more]) if more else main
 
-    def _cards_of(self, origin: str, branch: str) -> Cards:
+    def cards_with_branches(self) -> Iterator[tuple[str, PlacedCard]]:
+        """Yield each card of `cards` with the name of a branch that has it, in the card's own era."""
+        for origin, state in self.states().items():
+            yield from ((MAIN, placed) for placed in state.authority.cards if placed.card.origin == origin)
+        for origin, name in self._store.further_branches():
+            cards = self._cards_of(origin, name).values()
+            yield from ((name, placed) for placed in cards if placed.card.origin == origin)
+
+    def _cards_of(self, origin: str, branch: str) -> dict[bytes, PlacedCard]:
         """Return the agency's cards (public keys) on a side branch of a forked log, by record hash."""
         size = self._store.size(origin, branch)
         size_and_cards = self._branch_cards.get((origin, branch))
@@ -236,7 +244,7 @@ class Certification:
         state = self.states()[origin]
         newest = self._store.newest_checkpoint(origin)
         later = list(state.authority.adopted_at(state.size).terms())[:-1]
-        kept = self._transitions(origin, MAIN) if later else {}
+        kept = self.transitions(origin, MAIN) if later else {}
         missing = [term.roster.version for term in reversed(later) if term.roster.version not in kept]
         size = parse_checkpoint(parse_note(newest).text).size if newest else 0
         return missing if missing or self._store.certified_size(origin) < size else None
@@ -254,7 +262,7 @@ class Certification:
         main = self.states()[origin]
         return main if branch == MAIN else self._logs.state(main.origin, branch)
 
-    def _transitions(self, origin: str, branch: str) -> dict[int, bytes]:
+    def transitions(self, origin: str, branch: str) -> dict[int, bytes]:
         """Return the first certified checkpoint under each roster version, earlier eras included."""
         transitions: dict[int, bytes] = {}
         for place in self._logs.history(parse_origin(origin), branch):
@@ -309,7 +317,7 @@ class Certification:
             return
         raw = with_lines(keep_lines(note, key), lines)
         whole = parse_note(raw)
-        transitions = {version: parse_note(raw) for version, raw in self._transitions(origin, branch).items()}
+        transitions = {version: parse_note(raw) for version, raw in self.transitions(origin, branch).items()}
         if not is_certified(whole, state.authority, self.cards(), transitions):
             return
         version = transition_of(whole, state.authority)

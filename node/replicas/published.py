@@ -95,6 +95,11 @@ class PublishedFiles:
         except (Malformed, MissingData):  # an invalid path, or leaves that this node does not have
             return None
 
+    def pieces(self, origin: Origin, kind: PieceKind) -> list[bytes]:
+        """Return the evidence of a log's forks, or its checkpoints whose leaves are unknown."""
+        pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unexplained
+        return pieces_of(str(origin))
+
     def _read_log(self, path: LogPath) -> bytes | None:
         origin = Origin(self._ledger, path.agency, path.era)
         if piece := parse_piece(path.file):
@@ -113,8 +118,7 @@ class PublishedFiles:
 
     def _evidence_file(self, origin: Origin, kind: PieceKind, number: int) -> bytes | None:
         """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
-        pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unexplained
-        pieces = pieces_of(str(origin))
+        pieces = self.pieces(origin, kind)
         return pieces[number] if number < len(pieces) else None
 
     def _branch_checkpoint(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:

@@ -9,13 +9,16 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ledger.errors import Malformed, MissingData
 from ledger.log.layout import Source
+from pledger.client.http_client import HttpClient
+from pledger.client.networks import Network, is_allowed
 from pledger.dossier.sources import HttpSource, open_path
+from pledger.protocol.messages import Unreachable
 from pledger.protocol.node_name import NodeName
 
 if TYPE_CHECKING:
@@ -36,14 +39,38 @@ def open_source(place: str, node: NodeName | None = None) -> Iterator[Source]:
     With ``node``, no other node may answer at the URL.
     """
     if place.startswith(("http://", "https://")):
-        from pledger.client.http_client import HttpClient  # loading takes 0.2 s, and files do not need it
-
         with HttpClient(place, node=node) as client:
             yield HttpSource(client)
     elif is_address(place):
         yield StoreSource(place)
     else:
         yield open_path(Path(place))
+
+
+@contextlib.contextmanager
+def open_named_node(
+    url: str, chosen_url: str, networks: Sequence[Network], timeout_s: float, node: NodeName | None = None
+) -> Iterator[HttpSource]:
+    """Yield a source for a node's files. With ``node``, no other node may answer.
+
+    ``chosen_url`` is the user's choice. All other addresses come from agencies, so they may lead into a
+    private network only if it is among ``networks``.
+    """
+    closed: list[str] = []
+
+    def is_open(address: str) -> bool:
+        if url == chosen_url or is_allowed(address, chosen_url, networks):
+            return True
+        closed.append(address)
+        return False
+
+    try:
+        with HttpClient(url, timeout_s, node=node, is_allowed=is_open) as client:
+            yield HttpSource(client)
+    except Unreachable:
+        if not closed:
+            raise
+        raise Unreachable("{address} is in a private network: allow it with --network", closed[0]) from None
 
 
 def open_store(address: str) -> tuple[AbstractFileSystem, str]:

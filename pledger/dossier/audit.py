@@ -14,6 +14,7 @@ from ledger.origin import Origin
 from ledger.verify.ledger import Audit, audit, quiet
 from ledger.verify.report import Level, Report, problem_report
 from ledger.verify.rosters import read_rosters
+from ledger.verify.trust import Trust, trust_in
 from pledger.base.workers import verify_many
 from pledger.dossier.addresses import open_source
 from pledger.dossier.archive import eras_of
@@ -21,28 +22,29 @@ from pledger.dossier.histories import read_branch
 from pledger.dossier.snapshot import snapshot_of
 
 
-def verify_place(place: str, ledger_id: bytes, level: Level | None, **options: Any) -> Report:
+def verify_place(place: str, ledger: Trust | bytes, level: Level | None, **options: Any) -> Report:
     """Verify all logs at ``place``, and return the report of `audit_place`."""
-    with audit_place(place, ledger_id, level, **options) as found:
+    with audit_place(place, ledger, level, **options) as found:
         return found.report
 
 
 @contextmanager
 def audit_place(
-    place: str, ledger_id: bytes, level: Level | None, progress: Progress = quiet, **options: Any
+    place: str, ledger: Trust | bytes, level: Level | None, progress: Progress = quiet, **options: Any
 ) -> Iterator[Audit]:
     """Verify all logs at ``place``, and yield the result while the files are open.
 
     A damaged archive is a problem in the report. ``progress`` gets the entries done and the entries of all
     logs together. ``options`` are those of `ledger.verify.ledger.audit`.
     """
+    ledger_id = trust_in(ledger).ledger_id
     with ExitStack() as stack:
         try:
             source = snapshot_of(stack.enter_context(open_source(place)), ledger_id, waits=level != "leaf")
             step = progress if progress is quiet else _OverallProgress(source, ledger_id, progress)
             found = audit(
                 source,
-                ledger_id,
+                ledger,
                 level=level,
                 check_signatures=verify_many,
                 scratch=TemporaryFile,

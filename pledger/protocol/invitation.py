@@ -22,13 +22,8 @@ from dataclasses import dataclass
 from ledger.errors import Malformed, VerificationError
 from ledger.governance.roster import Roster
 from ledger.log.layout import RosterPath, Source, format_tree_path, read_file
-from ledger.sentence import Sentence
 from ledger.verify.rosters import read_checked_rosters
-
-OTHER_HISTORY = Sentence(
-    "these roster versions do not include the roster named in the invitation: either they are out of date, "
-    "or they belong to a conflicting history of the ledger"
-)
+from ledger.verify.trust import OTHER_HISTORY, Trust, trust_in_version
 
 _HASH_BYTES = 32
 _CHECKSUM_BYTES = 2
@@ -74,6 +69,11 @@ class Invitation:
             data += bytes([self.is_issuer]) + self.unit.encode()
         letters = base64.b32encode(data + _checksum(data)).decode().rstrip("=").lower()
         return f"{self.url}#{letters}"
+
+    @property
+    def trust(self) -> Trust:
+        """What a user trusts who has chosen this invitation."""
+        return trust_in_version(self.ledger_id, self.roster_hash, self.url)
 
     def check_rosters(self, rosters: Sequence[Roster]) -> None:
         """Raise `VerificationError` unless a checked chain of rosters has the invitation's two hashes."""

@@ -92,7 +92,7 @@ class NameCheck:
         try:
             response = await send(url, request)
             check_sender(url, request, response)
-            found = _name_in(response)
+            found = name_in(response)
             if found is None and (url, expected) not in self._confirmed:
                 found = await drive(send, url, fetch_name())
             if found is not None and found != expected:
@@ -114,10 +114,11 @@ def fetch_name() -> Procedure[NodeName | None]:
     match status:
         case {"agency": str(agency), "ledger_id": str(ledger_id)}:
             return _parse_name(f"{agency} {ledger_id}")
-    return _name_in(response)
+    return name_in(response)
 
 
-def _name_in(response: Response) -> NodeName | None:
+def name_in(response: Response) -> NodeName | None:
+    """Return the name that a node gives itself in a response, or None."""
     return _parse_name(response.headers.get(NAME_HEADER, ""))
 
 

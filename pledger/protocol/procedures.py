@@ -13,6 +13,7 @@ from typing import Any
 
 from ledger import codec
 from ledger.errors import Malformed, VerificationError
+from ledger.excerpt.form import Excerpt, Question, format_message, parse_excerpt
 from ledger.json_reader import parse_json
 from ledger.log import layout
 from ledger.log.layout import LogPath, format_tree_path
@@ -27,6 +28,7 @@ from pledger.protocol.entries import ENTRIES_PATH
 from pledger.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, decode_head_list
 from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
 
+EXCERPT_PATH = "/v1/excerpt"
 BRANCHES_PATH = "/v1/branches"
 CARD_PATH = "/v1/card"
 KEYS_PATH = "/v1/keys"
@@ -57,6 +59,21 @@ def fetch_branches(origin: Origin) -> Procedure[list[str]]:
         return []
     check_answer(response)
     return [name.hex() for name in parse_names(response.body, BRANCHES_LISTED_MAX)]
+
+
+def fetch_excerpt(question: Question) -> Procedure[Excerpt | None]:
+    """Return a node's excerpt, unchecked; None from a node of release 0.4.0 or earlier."""
+    response = yield Request(
+        method="POST",
+        path=EXCERPT_PATH,
+        body=format_message(question),
+        media_type=MSGPACK,
+        answer_bytes_max=codec.BYTES_MAX,
+    )
+    if response.status in (404, 405):
+        return None
+    check_answer(response)
+    return parse_excerpt(response.body)
 
 
 def fetch_missing() -> Procedure[list[bytes]]:

@@ -16,7 +16,6 @@ from ledger import crypto
 from ledger.errors import LedgerError
 from ledger.governance.quorum import parse_card_entries
 from ledger.origin import parse_origin
-from ledger.proofs.proof import verify_proof
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import Audit, audit, quiet
@@ -32,7 +31,7 @@ from tests.independent_verifier import verifier as second_verifier
 from tests.support.both_verifiers import facts
 from tests.support.lying import TwoFacedServer
 from tests.support.memory_ledger import Files, MemorySource, judged
-from tests.support.record_proofs import shown
+from tests.support.record_proofs import shown, verify_proof
 
 
 def require(is_true: object, law: str, detail: object = "") -> None:
@@ -172,7 +171,7 @@ class Laws:
         dossier = self._judge(files)
         if any(p.agency == LIAR and p.code in ("log.missing", "log.forked") for p in dossier.faults):
             ledger_id = self._truth.world.ledger_id
-            report = verify_proof(self._proof, MemorySource(files), ledger_id, _verify_many, "certified")
+            report = verify_proof(self._proof, MemorySource(files), ledger_id, "certified")
             require(report.problems, "6 agreed: a proof is verified in a missing or forked log", dossier)
         if junk:
             spoiled = self._judge({junk: b"junk"} | files)
@@ -345,7 +344,7 @@ class Laws:
             state.era == 1 and self._mark.entry_id in state.log.entry_ids() for state in dossier.held
         )
         source = MemorySource(dossier.files)
-        report = verify_proof(self._proof, source, self._truth.world.ledger_id, _verify_many)
+        report = verify_proof(self._proof, source, self._truth.world.ledger_id)
         is_same = (counts and is_held) == (report.verdict == "verified")
         require(is_same, f"6 agreed: the proof is {report.verdict}", f"{report.problems}\n{dossier}")
 

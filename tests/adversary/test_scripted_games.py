@@ -10,7 +10,6 @@ from collections.abc import Iterator
 import pytest
 
 from ledger.origin import ERA_MAX
-from ledger.verify.findings import findings_of
 from node.replicas.forks import BRANCHES_MAX
 from tests.adversary.command import Table
 from tests.adversary.game import Game
@@ -30,7 +29,7 @@ def is_certified(game: Game) -> bool:
 
 
 def headline(game: Game) -> str:
-    return findings_of(game.laws.last.report).headline
+    return game.laws.last.report.headline
 
 
 def test_the_founder_cannot_return_to_being_alone(game: Game) -> None:

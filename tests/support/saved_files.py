@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 
-from cli.commands.auditor.saved_verdict import judge_saved
 from ledger.proofs.inventory import Conviction, SavedRecords, parse_saved
-from ledger.verify.rosters import read_checked_rosters
 from tests.simulator.rereading import Tree
 from tests.support.family_slips import in_json
+from tests.support.record_proofs import verify_saved
 from tests.support.school import Parent, School
 
 
@@ -27,5 +26,6 @@ def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
         for at, file in enumerate(files)
     }
     source = Tree(school.node.replicas.published.read)
-    rosters = read_checked_rosters(source, school.agency.world.ledger_id)
-    return judge_saved(parsed, source, rosters, lambda *_: None, "leaf").convicted
+    report = verify_saved(parsed, source, school.agency.world.ledger_id)
+    assert report.convicted or not report.problems, report.problems
+    return list(report.convicted)

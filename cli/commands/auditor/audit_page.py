@@ -12,7 +12,6 @@ from cli.commands.auditor.findings_text import (
     cause_of,
     check_lines,
     consequences_text,
-    headline_of,
     ledger_meaning,
     meaning_of,
 )
@@ -114,7 +113,7 @@ def render_report(
         file_hash=hash_file(Path(place)).hex() if is_file(Path(place)) else "",
         report=report,
         findings=findings,
-        verdict=headline_of(report, findings),
+        verdict=report.headline,
         self_signed=say(SELF_SIGNED),
         meaning=[*meaning_of(report, findings), *ledger_meaning(report)],
         consequences=consequences_text(findings),

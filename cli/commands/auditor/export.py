@@ -14,9 +14,9 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from cli.commands.auditor.trust import own_invitation
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command, home_option
+from cli.terminal.trust import own_invitation
 from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
 from ledger.forks.standing import limits_of

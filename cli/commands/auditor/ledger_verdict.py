@@ -16,6 +16,7 @@ from ledger.verify.ledger import Audit
 from ledger.verify.outside import require_witnesses
 from ledger.verify.report import Level
 from ledger.verify.since import compare_with_earlier, states_of
+from ledger.verify.trust import Trust
 from pledger.base.workers import judging_ahead, judging_on
 from pledger.dossier.audit import audit_place
 from pledger.i18n import say, translated
@@ -44,7 +45,7 @@ class AuditOutcome:
 
 
 def verify_ledger(
-    place: str, ledger_id: bytes, requirements: Requirements, dask: str | None, *, with_graphs: bool = False
+    place: str, trust: Trust, requirements: Requirements, dask: str | None, *, with_graphs: bool = False
 ) -> AuditOutcome:
     """Verify the ledger at ``place``; raise `VerificationError` if the ``--earlier`` dossier is unusable.
 
@@ -57,7 +58,7 @@ def verify_ledger(
             old = stack.enter_context(
                 audit_place(
                     requirements.since,
-                    ledger_id,
+                    trust.ledger_id,  # its rosters are compared with the trusted ones below
                     "leaf",
                     progress=_bar(step, requirements.since),
                     judge_ahead=judge_ahead,
@@ -67,7 +68,7 @@ def verify_ledger(
         new = stack.enter_context(
             audit_place(
                 place,
-                ledger_id,
+                trust,
                 requirements.level,
                 progress=_bar(step, place),
                 judge_ahead=judge_ahead,

@@ -1,36 +1,39 @@
 """The part of ``pledger verify`` for the id of a record or an entry.
 
-The verdict is that of `verify_proof` on the entry's receipt and the node's logs. It says that the record was
-signed and logged, so a later correction changes no verdict. The correction is shown below it.
+The verdict is that on the record's proof, or on the entry's receipt. It says that the record was signed and
+logged, so a later correction changes no verdict. The correction is shown below it.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from cli.commands.auditor.trust import await_published
+from cli.commands.auditor.file_text import since_text
 from cli.commands.school.record_text import earlier_lines, record_lines, record_value
 from cli.terminal.own_node import await_own_node
+from cli.terminal.trust import await_published
 from cli.wording.answer import Answer
 from cli.wording.results import count_by_kind
 from ledger.days import day_of
 from ledger.errors import MissingData
 from ledger.governance.events import parse_scope, scope_commitment
-from ledger.origin import Place, parse_origin
-from ledger.proofs.proof import STOLEN, verify_proof
+from ledger.proofs.judge import ProvenRecord
+from ledger.proofs.record_proof import make_record_proof
+from ledger.proofs.verdict import FileReport
 from ledger.schema.record_types import is_withdrawal
 from ledger.sentence import Sentence
-from ledger.verify.report import Level, Report, default_level, problem_report, with_problem
-from pledger.base.workers import verify_many
-from pledger.dossier.sources import HttpSource
+from ledger.tlog.proof import parse_proof
+from ledger.verify.report import Level, default_level, file_problem
+from ledger.verify.trust import trust_in_own
+from pledger.client.networks import Network
+from pledger.dossier.single import SingleVerifier
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.messages import ProblemAnswer
-from pledger.protocol.procedures import checkpoint_in
 from pledger.protocol.recovery import ask_origin
 from pledger.protocol.signed_request import ask_read
 from pledger.workspace.catch_up import catch_up
@@ -47,6 +50,7 @@ COSIGN_MAX_S = 10.0
 """Seconds to wait for cosignatures. They come about a second after the node has published an entry."""
 POLL_S = 0.3
 _ROLE = Sentence("the author's role, which the node does not show now")
+_RIGHTS = Sentence("whether that role was allowed to write this, which only the node has checked")
 _FATES = {
     "live": Sentence("not corrected, withdrawn or erased, according to the node"),
     "erased": Sentence("erased, according to the node"),
@@ -60,19 +64,27 @@ _FATES = {
 """What can have become of a record for which this computer has no correction."""
 
 
-def judge_record(session: Session, prefix: str, level: Level | None) -> tuple[Report, Answer]:
+def verify_record(
+    session: Session, prefix: str, level: Level | None, networks: Sequence[Network]
+) -> tuple[FileReport, Answer]:
     """Verify the record or entry whose id starts with ``prefix``; return the report and a description."""
     await_own_node(session.workspace)
     catch_up(session, "colleagues")
     name, stored = _find(session, prefix)
-    report, place = _verify(session, stored, level)
     names = _record_hashes(stored) if name == stored.entry_id else [name]
+    url = session.workspace.target().url
+    trust = trust_in_own(session.workspace.rosters(), url)
+    report = _verify(
+        session, stored, names, SingleVerifier(trust=trust, place=url, level=level, networks=networks)
+    )
     about = _about_record(session, stored, names[0]) if len(names) == 1 else _about_entry(session, stored)
-    roles = _fetch_roles(session, report, names[0]) if names else []
-    if not roles:
-        report = replace(report, unchecked=(*report.unchecked, _ROLE))
-    logged = _logged_value(report, place, roles)
-    lines = _logged_lines(session, logged) if logged else ()
+    logged = None
+    lines = []
+    for proven in (one for one in report.proven if one.logged.author.grants):
+        roles = _fetch_roles(session, proven, names[0]) if names else []
+        report = replace(report, unchecked=(_RIGHTS if roles else _ROLE,))
+        logged = _logged_value(proven, roles)
+        lines = [*_logged_lines(session, logged), say("since     {text}", since_text(report))]
     value = {"entry_id": stored.entry_id.hex(), "state": stored.state, "logged": logged, **about.value}
     return report, Answer(value=value, parts=(*about.parts, *lines, *earlier_lines(stored)))
 
@@ -128,26 +140,24 @@ def _fetch(session: Session, name: bytes, entry_id: bytes) -> OutboxEntry:
     )
 
 
-def _verify(session: Session, stored: OutboxEntry, level: Level | None) -> tuple[Report, ProvenPlace | None]:
-    """Return the report on an entry, and the node's newest receipt for it."""
-    ledger_id = session.workspace.ledger_id
+def _verify(
+    session: Session, stored: OutboxEntry, names: Sequence[bytes], verifier: SingleVerifier
+) -> FileReport:
+    """Return the report on the only record in ``names`` if this computer has its text, else on the entry."""
+    unsent = FileReport(ledger_id=session.workspace.ledger_id, input_kind="id")
     if stored.state == "refused":
         text = Sentence("the node has refused the entry ({reason})", stored.reason)
-        return problem_report(ledger_id, "record.proof", text), None
+        return replace(unsent, problems=(file_problem("record.proof", text),))
     if stored.receipt is None:
         text = Sentence("the entry has no receipt yet (to send it, type: pledger outbox send)")
-        return problem_report(ledger_id, "log.missing", text), None
-    place = _await_place(session, stored.entry_id, level)
-    receipt = stored.receipt  # a newer receipt of the same era would hide that the log was rewritten
-    if place and place.checkpoint.origin != checkpoint_in(receipt).origin:
-        receipt = place.receipt
-    with session.client() as client:
-        report = verify_proof(receipt, HttpSource(client), ledger_id, verify_many, level)
-    if report.logged and report.logged.is_stolen:
-        report = with_problem(report, "record.proof", STOLEN)
+        return replace(unsent, problems=(file_problem("log.missing", text),))
+    place = _await_place(session, stored.entry_id, verifier.level)
     if place and place.is_certified and not stored.is_certified:
         note_certified(session.workspace.home)
-    return report, place
+    proof = stored.receipt  # a newer receipt would hide that the log was rewritten
+    if record := next((record for record in stored.records if [record.hash] == names), None):
+        proof = make_record_proof(parse_proof(proof), record, stored.hashes())
+    return replace(verifier.verify_file(stored.entry_id.hex(), proof), input_kind="id")
 
 
 def _await_place(session: Session, entry_id: bytes, level: Level | None) -> ProvenPlace | None:
@@ -222,33 +232,30 @@ def _about_entry(session: Session, stored: OutboxEntry) -> Answer:
     return Answer(value=value, parts=(kinds, say("  later   {what}", later)))
 
 
-def _fetch_roles(session: Session, report: Report, record_hash: bytes) -> list[str]:
+def _fetch_roles(session: Session, proven: ProvenRecord, record_hash: bytes) -> list[str]:
     """Return role and school of each grant that a record's author had. The log has only their hashes."""
-    if report.logged is None:
-        return []
     try:
         origin = session.ask(partial(ask_origin, record_hash))
     except ProblemAnswer:
         return []  # the caller reports that the role was not checked
-    granted = {grant.scope for grant in report.logged.author.grants}
+    granted = {grant.scope for grant in proven.logged.author.grants}
     scopes = [parse_scope(opening) for _, opening in origin.grants if scope_commitment(opening) in granted]
     return sorted({f"{scope.role} ({scope.unit})" for scope in scopes})
 
 
-def _logged_value(report: Report, place: ProvenPlace | None, roles: list[str]) -> dict[str, Any] | None:
-    """Return an entry's author, place and cosigners for ``--json``; None unless the log has the entry."""
-    if (logged := report.logged) is None or not logged.author.grants:
-        return None
-    cosigned = place.cosigned if place and Place(place.origin.era, place.index) == logged.place else ()
+def _logged_value(proven: ProvenRecord, roles: list[str]) -> dict[str, Any]:
+    """Return an entry's author, place and cosigners for ``--json``."""
+    logged = proven.logged
     return {
-        "origin": str(replace(parse_origin(report.logs[0].origin), era=logged.place.era)),
+        "origin": str(proven.origin),
+        "agency_title": proven.view.ledger.title_of(proven.origin.agency),
         "index": logged.place.index,
         "author": logged.author.key.hex(),
         "roles": roles,
         "granted_from": str(day_of(min(grant.valid_from for grant in logged.author.grants))),
         "granted_until": str(day_of(max(grant.valid_until for grant in logged.author.grants))),
-        "revoked": logged.is_revoked,
-        "cosigned": list(cosigned) if report.rests_on == "quorum" else [],
+        "revoked": proven.is_revoked,
+        "cosigned": list(proven.confirmation.cosigners) if proven.confirmation else [],
     }
 
 
@@ -264,6 +271,7 @@ def _logged_lines(session: Session, logged: dict[str, Any]) -> Iterator[str]:
     )
     if logged["revoked"]:
         yield say("  later   {what}", say("the key was revoked"))
+    yield say("agency    {title}", logged["agency_title"])
     place = say("log       index {index} of {origin}", index=logged["index"], origin=logged["origin"])
     names = ", ".join(logged["cosigned"])
     yield say("{place}, cosigned by {agencies}", place=place, agencies=names) if names else place

@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from random import Random
 
 import click
 
-from cli.commands.auditor.trust import own_invitation
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, FOLDER, command, home_option, network_option, now, parse_networks
-from ledger.log.layout import Source
+from cli.terminal.trust import own_invitation
 from ledger.sentence import Sentence
-from pledger.client.http_client import HttpClient
-from pledger.client.networks import Network, is_allowed
+from pledger.client.http_client import TIMEOUT_S
+from pledger.client.networks import Network
+from pledger.dossier.addresses import open_named_node
 from pledger.dossier.monitor import Monitor, Observation, Round
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say, translated
 from pledger.protocol.invitation import Invitation, parse_invitation
-from pledger.protocol.messages import Unreachable
 
 LABELS = {
     "alarm": Sentence("ALARM: {text}"),
@@ -93,7 +91,7 @@ def _run_round(
     folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int, last: Round | None
 ) -> Round:
     """Check the ledger once, and print what the ``last`` round of this command has not printed."""
-    connect = partial(_connect, invitation, networks)
+    connect = partial(open_named_node, chosen_url=invitation.url, networks=networks, timeout_s=TIMEOUT_S)
     with ExitStack() as progress:
 
         def report(found: Round) -> None:
@@ -117,33 +115,6 @@ def _show(found: Round, last: Round | None) -> None:
     }
     if new or last is None:
         output.show(value, *_lines(found, new))
-
-
-@contextmanager
-def _connect(invitation: Invitation, networks: Sequence[Network], url: str) -> Iterator[Source]:
-    """Yield a source for a node's files.
-
-    The invitation's address is the user's choice. All other addresses come from agencies, so they may not
-    lead into a private network unless the user allows it.
-    """
-    closed: list[str] = []
-
-    def is_open(address: str) -> bool:
-        """Return whether the monitor may connect to an IP address, and remember it if not."""
-        if url == invitation.url or is_allowed(address, invitation.url, networks):
-            return True
-        closed.append(address)
-        return False
-
-    try:
-        with HttpClient(url, is_allowed=is_open) as client:
-            yield HttpSource(client)
-    except Unreachable:
-        if not closed:
-            raise
-        raise Unreachable(
-            Sentence("{address} is in a private network: allow it with --network", closed[0])
-        ) from None
 
 
 def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:

@@ -80,14 +80,11 @@ def read_log(
     rosters: list[Roster],
     agency: str,
     progress: Progress,
-    *,
-    with_cosignatures: bool = False,
 ) -> PublicLog:
     """Check every leaf and the signed root of an agency's log, and return the log.
 
     Leaves that break a rule are part of the log, but have no effect. If no history of the log is valid,
     raises `MissingData` if files are missing, else `VerificationError` or `Malformed`.
-    `AgencyVerifier.is_certified_at` needs ``with_cosignatures``, which reads the other logs too.
     """
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
@@ -97,7 +94,7 @@ def read_log(
             Origin(rosters[0].ledger, agency),
         )
     verifier.run()
-    certify_alone(verifier, agencies, with_cosignatures=with_cosignatures)
+    certify_alone(verifier, agencies, with_cosignatures=False)
     state = verifier.standing.state
     if state is None or verifier.standing.lacks_final_head:
         broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]

@@ -1,4 +1,4 @@
-"""Tests of `ledger.proofs.proof`: the verdict on a single receipt or record proof."""
+"""Tests of `ledger.proofs.judge`: the verdict on a single receipt or record proof."""
 
 from __future__ import annotations
 
@@ -10,27 +10,26 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from cli.commands.auditor.verify import _verify_proof
 from cli.main import pledger
 from ledger import codec
-from ledger.crypto import verify_many
 from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
-from ledger.proofs.proof import is_proof, verify_proof, verify_with_key
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.credential import parse_award
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.note import format_vkey, verifier_of
+from ledger.tlog.policy import parse_policy
 from ledger.tlog.proof import format_proof, parse_proof
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
+from pledger.dossier.single import match_policy
 from tests.support import forked_logs
 from tests.support.ledger_files import certified, codes, tree
 from tests.support.ledger_files import pinned as pinned_branches
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
-from tests.support.record_proofs import RECORDS, award_file, receipt, shown
+from tests.support.record_proofs import RECORDS, award_file, receipt, shown, verify_proof
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +41,11 @@ def world() -> World:
 
 
 def judge(world: World, proof: bytes, ledger_id: bytes | None = None) -> Report:
-    return verify_proof(proof, MemorySource(world.tree()), ledger_id or world.ledger_id, verify_many)
+    return verify_proof(proof, MemorySource(world.tree()), ledger_id or world.ledger_id)
+
+
+def verify_with_key(proof: bytes, ledger_id: bytes, text: str, level: Level = "leaf") -> Report:
+    return match_policy(proof, parse_policy(text), ledger_id, level)
 
 
 def policy(world: World, log_key: bytes, quorum: str = "none") -> str:
@@ -52,7 +55,7 @@ def policy(world: World, log_key: bytes, quorum: str = "none") -> str:
 def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None:
     proof = shown(world.logs["district"])
     report = judge(world, proof)
-    assert is_proof(proof) and report.problems == () and report.verdict == "verified"
+    assert report.input_kind == "proof" and report.problems == () and report.verdict == "verified"
     assert (report.entries, report.records, report.bodies["held"]) == (1, 1, 1)
     assert portfolio_of("anna") not in (parse_proof(proof).extra or b"")
 
@@ -83,9 +86,7 @@ def test_a_proof_that_fails_shows_no_record(world: World) -> None:
     twin = World()
     log = twin.logs["district"]
     log.append(log.leaf(log.private(RECORDS, by="stranger")))
-    uncertified = verify_proof(
-        proof, MemorySource(world.tree()), world.ledger_id, verify_many, level="certified"
-    )
+    uncertified = verify_proof(proof, MemorySource(world.tree()), world.ledger_id, level="certified")
     for report in (judge(world, proof, bytes(32)), judge(twin, shown(log)), uncertified):
         assert report.verdict != "verified" and "shown" not in report.value()
     assert codes(judge(twin, shown(log))) == ["author.unknown"]
@@ -155,7 +156,7 @@ def test_a_log_that_ends_before_the_entry_cannot_say_who_wrote_it(world: World) 
     log = twin.logs["district"]
     shorter = twin.tree()
     log.append(log.leaf(log.private(RECORDS, by="stranger")))
-    report = verify_proof(shown(log), MemorySource(shorter), twin.ledger_id, verify_many)
+    report = verify_proof(shown(log), MemorySource(shorter), twin.ledger_id)
     assert codes(report) == ["log.missing"]
     assert report.verdict == "incomplete" and report.shown is None
 
@@ -173,7 +174,7 @@ def test_an_entry_that_was_left_behind_is_not_proven() -> None:
         revokes = [Revoke(key=log.key("clerk").public_key, suspect_from=None)] if is_revoked else []
         new = forked_logs.reopened([log], kept=sound, reason_code="invalid_tail", revokes=revokes)
         files = certified(tree(log, eras=(new,)), new)
-        report = verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)
+        report = verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id)
         assert codes(report) == broken
         assert (report.shown is None) == bool(broken)
 
@@ -186,7 +187,7 @@ def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> 
     files = certified(tree(main, branch, eras=(new,), shared=3), new)
     for level in ("leaf", "certified"):
         proof = format_proof(receipt(kept, 4))
-        report = verify_proof(proof, MemorySource(files), kept.world.ledger_id, verify_many, level)  # type: ignore[arg-type]
+        report = verify_proof(proof, MemorySource(files), kept.world.ledger_id, level)  # type: ignore[arg-type]
         assert (report.verdict, report.problems) == ("verified", ())
 
 
@@ -247,7 +248,7 @@ def certified_receipt(log: Log, witnesses: Iterable[str], index: int = 3) -> byt
 
 def at_level(log: Log, proof: bytes, level: Level = "certified") -> tuple[str, int, list[str]]:
     """Verdict, certified size and broken rules."""
-    report = verify_proof(proof, MemorySource(log.world.tree()), log.world.ledger_id, verify_many, level)
+    report = verify_proof(proof, MemorySource(log.world.tree()), log.world.ledger_id, level)
     [line] = report.logs
     return report.verdict, line.certified_size, codes(report)
 
@@ -288,7 +289,7 @@ def test_a_receipt_newer_than_the_dossier_is_not_certified_by_it() -> None:
     proof = certified_receipt(log, AGENCIES)
     for name in [name for name in older if name.endswith(".p/4")]:
         del older[name]
-    report = verify_proof(proof, MemorySource(older), log.world.ledger_id, verify_many, "certified")
+    report = verify_proof(proof, MemorySource(older), log.world.ledger_id, "certified")
     assert (report.verdict, report.logs[0].certified_size) == ("incomplete", 0)
 
 
@@ -340,21 +341,6 @@ def test_under_a_policy_its_quorum_certifies() -> None:
     ):
         report = verify_with_key(proof, log.world.ledger_id, text, level)  # type: ignore[arg-type]
         assert (report.verdict, report.logs[0].certified_size) == outcome
-
-
-def test_the_command_takes_the_level_for_proofs_too(tmp_path: Path) -> None:
-    log = pinned()
-    archive.write(tmp_path / "keys.zip", sorted(log.world.tree().items()))
-    vkey = format_vkey(verifier_of(str(log.origin), log.key("log").public_key))
-    (tmp_path / "keys.txt").write_text(f"log {vkey}\nquorum none\n")
-    for witnesses, keys, verdict in (
-        (AGENCIES, "keys.zip", "verified"),
-        (AGENCIES[:2], "keys.zip", "incomplete"),
-        (AGENCIES, "keys.txt", "incomplete"),
-    ):
-        proof = certified_receipt(log, witnesses)
-        report = _verify_proof(proof, log.world.ledger_id, str(tmp_path / keys), "certified")
-        assert report.verdict == verdict
 
 
 def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
@@ -435,7 +421,7 @@ def test_an_award_is_neither_accepted_nor_blamed_by_a_log_with_a_false_checkpoin
     log = world.logs["district"]
     proof, award = parse_award(award_file(shown(log)))
     files = world.tree() | dataclasses.replace(log, log_key_name="stranger").files()
-    report = verify_proof(proof, MemorySource(files), world.ledger_id, verify_many, award=award)
+    report = verify_proof(proof, MemorySource(files), world.ledger_id, award=award)
     assert (report.verdict, codes(report)) == ("failed", ["checkpoint.signature"])
 
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from ledger.crypto import verify_many
 from ledger.governance.events import CARDS_MAX
-from ledger.proofs.proof import verify_proof
 from tests.support import hostile_trees
 from tests.support.attacks import covers
 from tests.support.both_verifiers import agreed
 from tests.support.hostile_trees import Maker
 from tests.support.memory_ledger import MemorySource
+from tests.support.record_proofs import verify_proof
 from tests.support.work import GROWTH_MAX, Work, peak_of, steep
 
 pytestmark = pytest.mark.slow
@@ -41,9 +40,7 @@ def test_twice_the_tree_beside_a_proof_is_twice_the_work() -> None:
 
     def task(size: int) -> Work:
         tree = hostile_trees.eras_with_branches(size)
-        return lambda: verify_proof(
-            receipt, MemorySource(tree.files), tree.ledger_id, verify_many, "certified"
-        )
+        return lambda: verify_proof(receipt, MemorySource(tree.files), tree.ledger_id, "certified")
 
     assert steep(task, 20) == {}
 

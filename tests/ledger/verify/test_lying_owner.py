@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 
-from ledger.crypto import verify_many
 from ledger.forks.branches import START
 from ledger.forks.evidence import prove_openings
 from ledger.governance.events import Revoke
@@ -15,10 +14,8 @@ from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.origin import Head, Origin, Place
-from ledger.proofs.proof import verify_proof
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import encode_bundle
-from ledger.verify.findings import findings_of
 from ledger.verify.ledger import audit, verify
 from ledger.verify.report import Level, Report
 from ledger.verify.since import compare_with_earlier, states_of
@@ -37,24 +34,22 @@ from tests.support.forked_logs import (
 from tests.support.ledger_files import ALL, certified, codes, ended_at, evidence_of, pinned, tree
 from tests.support.lying import TwoFacedServer, adopt, expel, vote
 from tests.support.memory_ledger import Files, Log, MemorySource, World
-from tests.support.record_proofs import RECORDS, shown
+from tests.support.record_proofs import RECORDS, shown, verify_proof
 from tests.support.roster_versions import small_schema
 
 
 def headline(files: Files, log: Log) -> str:
-    return findings_of(judge(files, log)).headline
+    return judge(files, log).headline
 
 
 def headline_since(earlier: Files, later: Files, log: Log) -> str:
     old = audit(MemorySource(earlier), log.world.ledger_id)
     new = audit(MemorySource(later), log.world.ledger_id, compared=states_of(old))
-    return findings_of(compare_with_earlier(old, new)).headline
+    return compare_with_earlier(old, new).headline
 
 
 def proof_codes(log: Log, index: int, files: Files, level: Level = "leaf") -> list[str]:
-    return codes(
-        verify_proof(shown(log, index), MemorySource(files), log.world.ledger_id, verify_many, level)
-    )
+    return codes(verify_proof(shown(log, index), MemorySource(files), log.world.ledger_id, level))
 
 
 def founder(*others: str) -> Log:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.commands.auditor.fork_verdict import branch_row
+from cli.commands.auditor.fork_text import branch_row
 from ledger.governance.events import card_in
 from node.admin.cards import read_entry_file
 from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file

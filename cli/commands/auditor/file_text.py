@@ -1,0 +1,151 @@
+"""Puts the report on a single file into words. The terminal and the office both show these."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from cli.commands.auditor.fork_text import KEY_NOT_PERSON, explanation
+from ledger.days import day_of
+from ledger.excerpt.view import Informant
+from ledger.proofs.judge import ProvenRecord
+from ledger.proofs.verdict import FileReport
+from ledger.sentence import Sentence
+from ledger.verify.report import DISPUTED, InputKind
+from pledger.i18n import say, translated
+from pledger.spoken import spoken, value_text
+
+NAMES_SHOWN = 5
+"""Most cosigners that are named. ``--json`` has all."""
+
+_ISSUED: Mapping[InputKind, Sentence] = {
+    "award": Sentence("{agency} recorded this award"),
+    "proof": Sentence("{agency} made this record"),
+    "saved": Sentence("{agency} made the records below"),
+    "receipt": Sentence("{agency} logged this entry; no record is shown"),
+    "id": Sentence("{agency} logged this entry; no record is shown"),
+}
+_KEYS = {
+    "staff": Sentence("by its staff key {key}, logged on {day}"),
+    "system": Sentence("by its node's key {key}, logged on {day}"),
+    "registrar": Sentence("by its registrar's key {key}, logged on {day}"),
+    "root": Sentence("by its root key {key}, logged on {day}"),
+}
+
+
+def subject_of(report: FileReport, name: str) -> str:
+    """Return the text after the headline's word. Good news never repeats the file's name."""
+    if report.headline == "disputed":
+        return f"{next(translated(one.text) for one in report.problems if one.code == DISPUTED)}."
+    if report.problems:
+        return name
+    if report.fork is not None:
+        return f"{explanation(report.fork)}. {KEY_NOT_PERSON}"
+    if report.is_by_policy:
+        return say("the keys in your policy file have signed a log with this entry")
+    if report.input_kind == "key":
+        return say("a key file. Only its checksum was compared, which anybody can write")
+    if not report.proven:
+        return translated(report.what)
+    return say(_ISSUED[report.input_kind], report.titles[report.proven[0].origin.agency])
+
+
+def record_facts(report: FileReport) -> list[tuple[str, str]]:
+    """Return a label and a text for each proven record; for a receipt or an id, the entry's place."""
+    if report.is_by_policy:
+        return [(say("record"), _record_text(report.shown))] if report.shown else []
+    replaced = {
+        report.owners[one.record.record_hash].supersedes
+        for one in report.proven
+        if one.record and report.owners
+    }
+    facts = []
+    for proven in report.proven:
+        if proven.record is None:
+            entry_id = proven.logged.leaf.header.entry_id.hex()
+            text = say(
+                "{entry}, at index {index} of {origin}",
+                entry=entry_id[:16],
+                index=proven.logged.place.index,
+                origin=proven.origin,
+            )
+            facts.append((say("entry"), text))
+        else:
+            label = say("replaced") if proven.record.record_hash in replaced else say("record")
+            facts.append((label, _record_text(proven.record.content)))
+    return facts
+
+
+def source_facts(report: FileReport) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for the author, the cosigners and the informants."""
+    if not report.proven:
+        if report.informants:
+            yield say("source"), ", ".join(_name_of(report, one) for one in report.informants)
+        return
+    newest = max(report.proven, key=lambda proven: proven.logged.place)
+    if report.input_kind != "saved":
+        author = newest.logged.author
+        yield (
+            say("signed"),
+            say(_KEYS[author.key_role], key=author.key.hex()[:16], day=day_of(newest.logged.leaf.day)),
+        )
+    elif report.problems:
+        yield say("issuer"), report.titles[newest.origin.agency]
+    yield say("confirmed"), _confirmed_text(report, newest)
+    if not report.problems:
+        yield say("since"), since_text(report)
+
+
+def since_text(report: FileReport) -> str:
+    """Return on whose word there is no bad news."""
+    names = [_name_of(report, informant) for informant in report.informants]
+    text = say("no theft or fork is reported by {names}", _listed(names))
+    has_asked = any(one.last_day is None or one.agency for one in report.informants)
+    agencies = {informant.agency for informant in report.informants} - {None}
+    if has_asked and len(agencies) < 2 and not report.is_alone:
+        return say("{text}. No second agency has answered, and one node alone can leave such news out", text)
+    return text
+
+
+def aligned(facts: Sequence[tuple[str, str]]) -> list[str]:
+    """Return a line for each label and text."""
+    width = max((len(label) for label, _ in facts), default=0)
+    return [f"{label:{width}}  {text}" for label, text in facts]
+
+
+def _name_of(report: FileReport, informant: Informant) -> str:
+    if informant.agency is not None:
+        return say("the node of {agency}", report.titles[informant.agency])
+    if informant.last_day is None:
+        return say("the server at {url}", informant.place)
+    return say(
+        "the copy {place}, whose last entry is of {day}",
+        place=informant.place,
+        day=day_of(informant.last_day),
+    )
+
+
+def _confirmed_text(report: FileReport, proven: ProvenRecord) -> str:
+    confirmation = proven.confirmation
+    if confirmation is None or report.rests_on == "owner":
+        return say("by no other agency")
+    if not confirmation.cosigners:
+        return say("by the agencies' vote on roster version {version}", confirmation.roster.version)
+    names = [report.titles[name] for name in confirmation.cosigners if name != proven.origin.agency]
+    if len(names) > NAMES_SHOWN + 1:
+        names[NAMES_SHOWN:] = [say("{count} more", len(names) - NAMES_SHOWN)]
+    return say("by {names}", _listed(names))
+
+
+def _listed(names: Sequence[str]) -> str:
+    if len(names) < 2:
+        return "".join(names)
+    return say("{first} and {last}", first=", ".join(names[:-1]), last=names[-1])
+
+
+def _record_text(content: Mapping[str, Any]) -> str:
+    """Return a record with all its fields, the title and the result first."""
+    fields = content["fields"]
+    names = sorted(fields, key=lambda name: (not name.endswith("title"), name not in ("result", "value")))
+    values = (f"{spoken('label', name)}: {value_text(name, fields[name], fields)}" for name in names)
+    return "; ".join([f"{spoken('title', content['kind'])}, {content['period']}", *values])

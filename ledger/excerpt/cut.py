@@ -1,0 +1,244 @@
+"""Cuts an excerpt from a log, whether a node stores that log or a verifier has just read it.
+
+Nothing here is trusted: `ledger.excerpt.view` checks the result. The work depends on the numbers of eras,
+cards and roster versions. The number of entries only makes the paths longer.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import replace
+from typing import Generic, Protocol, TypeVar
+
+from ledger.entry import Entry
+from ledger.excerpt.form import (
+    Excerpt,
+    Question,
+    ShownBranch,
+    ShownLeaf,
+    ShownRoot,
+    compared_states,
+    root_sizes,
+)
+from ledger.forks.branches import BranchReader, History
+from ledger.forks.standing import ProvenBranch, Standing
+from ledger.governance.authorization import Authority, grants_on, theft_of
+from ledger.governance.quorum import deciding_terms, format_card_entries, head_in
+from ledger.log.layout import PieceKind
+from ledger.log.leaf import Leaf, parse_leaf
+from ledger.origin import Head, Place
+from ledger.tlog.merkle import HashReader, Prover, prove_consistency, root_at
+from ledger.tlog.note import Note, format_line, format_note, parse_note
+
+NOTHING = Excerpt(branches=[], cards=format_card_entries([]), evidence=[], unexplained=[])
+"""The answer about a log that is not held."""
+
+
+class WholeBranch(BranchReader, Protocol):
+    """A branch with all its leaves and hashes."""
+
+    @property
+    def note(self) -> bytes:
+        """The signed checkpoint of `head`."""
+        ...
+
+    @property
+    def reader(self) -> HashReader:
+        """The hash tree of the leaves."""
+        ...
+
+    def index_of(self, entry_id: bytes) -> int | None:
+        """Return the first index of an entry, or None."""
+        ...
+
+
+Branch = TypeVar("Branch", bound=WholeBranch)
+
+
+class HeldLogs(Protocol[Branch]):
+    """All logs of a node or a dossier."""
+
+    def standing(self, agency: str) -> Standing[Branch]:
+        """Return the branches of an agency's log, and which of them count."""
+        ...
+
+    def certificates(self, branch: Branch) -> tuple[Note | None, Mapping[int, Note]]:
+        """Return a branch's newest certified checkpoint, and its transitions, also those of earlier eras."""
+        ...
+
+    def card_entries(self, hashes: Set[bytes]) -> Iterable[Entry]:
+        """Return the entries of any log that contain the cards with these record hashes."""
+        ...
+
+    def pieces(self, branch: Branch, kind: PieceKind) -> Sequence[bytes]:
+        """Return the evidence of forks, or the unexplained checkpoints, of a branch's era."""
+        ...
+
+
+def agency_with(logs: HeldLogs[Branch], agencies: Iterable[str], entry_id: bytes) -> str | None:
+    """Return the agency for which an entry was signed, if a branch of its log has the entry."""
+    for agency in agencies:
+        for branch in logs.standing(agency).live:
+            index = branch.reader.index_of(entry_id)
+            if index is not None and index < branch.head.size:
+                return _leaf_at(branch.reader, index).header.agency
+    return None
+
+
+def cut_excerpt(logs: HeldLogs[Branch], agency: str, question: Question) -> Excerpt:
+    """Return the excerpt of an agency's log that answers a question. Unknown entries are left out."""
+    standing = logs.standing(agency)
+    if standing.state is None:
+        return NOTHING
+    cutter = _Cutter(logs, standing, question)
+    for place in (*cutter.places_of(question.entries), *question.places):
+        cutter.show_entry(standing.state.authority, place)
+    return cutter.excerpt()
+
+
+class _Cutter(Generic[Branch]):
+    """Collects the branches, leaves and certificates of one excerpt."""
+
+    def __init__(self, logs: HeldLogs[Branch], standing: Standing[Branch], question: Question) -> None:
+        """Begin with all that says which history is the log, and how far it is certified."""
+        self._logs = logs
+        self._standing = standing
+        self._question = question
+        self._branches: list[ProvenBranch[Branch]] = []
+        self._indexes = defaultdict[Head, set[int]](set)
+        self._notes = defaultdict[Head, list[Note]](list)
+        self._pinned = set[bytes]()
+
+        certified = list(self._certified_branches())
+        rivals = [rival.head for rival in standing.open_branches()[:1]]
+        for head in (standing.end, *(branch.head for branch in certified), *rivals):
+            self._add_history(head)
+        for branch in self._branches:
+            history = standing.branches.history(branch.head)
+            authority = branch.state_at(branch.head.size).authority
+            adopted = authority.adopted_at(branch.head.size)
+            self._show(history, *(placed.place for placed in authority.cards))
+            self._show(history, *(placed.place for placed in adopted.adopts[-1:]))
+        for branch in certified:
+            self._show_certificates(branch)
+
+    def places_of(self, entry_ids: Iterable[bytes]) -> Iterator[Place]:
+        """Yield the places that these entries have in the log. A repair may have moved them."""
+        for state in self._standing.history:
+            for branch in self._holders(state)[:1]:
+                indexes = map(branch.reader.index_of, entry_ids)
+                yield from (Place(state.era, index) for index in indexes if index is not None)
+
+    def show_entry(self, authority: Authority, place: Place) -> None:
+        """Show a leaf of the log, with all good and bad news about its author."""
+        leaf = self._show_with_rights(authority, place)
+        if leaf is None:
+            return
+        key = leaf.header.author
+        if key in authority.revoked:
+            self._show(self._standing.history, authority.revoked[key])
+        if theft := theft_of(authority, key, place):
+            self._show(self._standing.history, theft.end)
+            self._show_with_rights(authority, theft.start)  # for its date
+
+    def excerpt(self) -> Excerpt:
+        """Return what was collected, with the proofs."""
+        readers = sorted((branch.reader for branch in self._branches), key=lambda reader: reader.head.era)
+        evidence = list(self._open_pieces(readers, "evidence"))
+        unexplained = list(self._open_pieces(readers, "unexplained"))
+        notes = [note for notes in self._notes.values() for note in notes]
+        compared = compared_states(readers, self._standing.limits)
+        compared += map(head_in, (*notes, *map(parse_note, unexplained)))
+        return Excerpt(
+            branches=[self._shown(reader, compared) for reader in readers],
+            cards=format_card_entries(self._logs.card_entries(self._pinned - {*self._question.known_cards})),
+            evidence=evidence,
+            unexplained=unexplained,
+        )
+
+    def _certified_branches(self) -> Iterator[ProvenBranch[Branch]]:
+        """Yield the branches with the newest certificate, and with one that is contradicted or voted away."""
+        standing = self._standing
+        for head in dict.fromkeys(
+            (*standing.certified[-1:], *standing.contradicted[:1], *standing.voted_away[-1:])
+        ):
+            holders = (branch for branch in standing.live if branch.has(head))
+            yield from [branch for branch in holders if branch.certified_size == head.size][:1]
+
+    def _add_history(self, head: Head) -> None:
+        for state in self._standing.branches.history(head):
+            if not self._holders(state):
+                self._branches += [branch for branch in self._standing.live if branch.has(state)][:1]
+
+    def _holders(self, state: Head) -> list[ProvenBranch[Branch]]:
+        return [branch for branch in self._branches if branch.has(state)]
+
+    def _holders_at(self, history: History, place: Place) -> list[ProvenBranch[Branch]]:
+        """Return the branches on which a reader may look for a place of a history."""
+        states = (state for state in history if state.era == place.era and place.index < state.size)
+        return [branch for state in states for branch in self._holders(state)]
+
+    def _show(self, history: History, *places: Place) -> None:
+        for place in places:
+            for branch in self._holders_at(history, place):
+                self._indexes[branch.head].add(place.index)
+
+    def _show_with_rights(self, authority: Authority, place: Place) -> Leaf | None:
+        """Show a leaf of the log with the grants and the roster of its day; return None if there is none."""
+        history = self._standing.history
+        holders = self._holders_at(history, place)
+        if not holders:
+            return None
+        leaf = _leaf_at(holders[0].reader, place.index)
+        adopted = _in_era(authority, place.era).adopted_at(place.index)
+        grants = grants_on(authority, leaf.header.author, leaf.day, place)
+        self._show(history, place, *(placed.place for placed in grants))
+        self._show(history, *(placed.place for placed in adopted.adopts[-1:]))
+        return leaf
+
+    def _show_certificates(self, branch: ProvenBranch[Branch]) -> None:
+        """Show a branch's newest certificate, the transitions that lead to it, and their pins."""
+        history = self._standing.branches.history(branch.head)
+        authority = branch.state_at(branch.head.size).authority
+        trusted = self._question.trusted_version
+        newest, transitions = self._logs.certificates(branch.reader)
+        later = [note for version, note in transitions.items() if version > trusted]
+        for note in filter(None, (*later, newest)):
+            head = head_in(note)
+            for holder in self._holders_at(history, Place(head.era, head.size - 1)):
+                self._notes[holder.head].append(note)
+            for term in deciding_terms(note, _in_era(authority, head.era), transitions, trusted):
+                self._show(history, term.place)
+                self._pinned.update(pin[1] for pin in term.adopt.cards.values() if pin)
+
+    def _open_pieces(self, readers: Iterable[Branch], kind: PieceKind) -> Iterator[bytes]:
+        """Yield the first piece of each era that is not repaired."""
+        for era, reader in {reader.head.era: reader for reader in readers}.items():
+            if not self._standing.is_repaired(era):
+                yield from self._logs.pieces(reader, kind)[:1]
+
+    def _shown(self, branch: Branch, compared: Sequence[Head]) -> ShownBranch:
+        head = branch.head
+        tree = branch.reader
+        prover = Prover(tree, head.size)
+        leaves = [
+            ShownLeaf(index, _leaf_at(branch, index).raw, prover.inclusion(index))
+            for index in sorted(self._indexes[head])
+        ]
+        roots = [
+            ShownRoot(size, root_at(tree, size), prove_consistency(tree, size, head.size))
+            for size in sorted(root_sizes(head, compared, self._question))
+        ]
+        notes = (format_note(note.text, list(map(format_line, note.lines))) for note in self._notes[head])
+        return ShownBranch(branch.note, leaves, roots, list(dict.fromkeys(notes)))
+
+
+def _leaf_at(branch: BranchReader, index: int) -> Leaf:
+    [raw] = branch.leaves(index, index + 1)
+    return parse_leaf(raw)
+
+
+def _in_era(authority: Authority, era: int) -> Authority:
+    """Return the same authority, for questions about the sizes of an earlier era."""
+    return replace(authority, origin=replace(authority.origin, era=era))

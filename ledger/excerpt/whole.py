@@ -1,0 +1,107 @@
+"""Reads an agency's log whole from a static tree, and cuts from it the excerpts that a node would send.
+
+So a dossier and a node lead to the same judge. The whole log adds its own problems.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
+
+from ledger.crypto import VerifyMany
+from ledger.entry import Entry
+from ledger.errors import Malformed, MissingData, Refused, VerificationError
+from ledger.excerpt.cut import agency_with, cut_excerpt
+from ledger.excerpt.form import Question
+from ledger.excerpt.view import Informant, LogView, check_excerpt
+from ledger.forks.standing import Standing
+from ledger.governance.quorum import head_in
+from ledger.log.layout import PieceKind
+from ledger.log.leaf import parse_leaf
+from ledger.sentence import Sentence
+from ledger.tlog.note import Note
+from ledger.verify.agency import AgencyVerifier, witnesses_of
+from ledger.verify.ledger import certify_alone, open_agencies
+from ledger.verify.log import LogVerifier
+from ledger.verify.report import LogProblem, file_problem
+from ledger.verify.trust import TrustedSource
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Answers:
+    """What all informants have proven about an agency's log."""
+
+    ledger: TrustedSource
+    views: Sequence[LogView] = ()
+    problems: Sequence[LogProblem] = ()
+    """Why a whole log has given no view."""
+    warnings: Sequence[str] = ()
+    """The warnings about a whole log."""
+    silent: Sequence[str] = ()
+    """Why each node that was asked in vain has given no view."""
+
+
+def read_whole(
+    ledger: TrustedSource,
+    informant: Informant,
+    questions: Sequence[Question],
+    check_signatures: VerifyMany,
+    receipts: Collection[Note] = (),
+) -> Answers:
+    """Verify the log that all questions are about, and answer them.
+
+    The other logs are read for their cards and pins; their problems are ignored. ``receipts`` are the
+    asker's own checkpoints, whose cosignatures may be newer than the copy's.
+    """
+    wanted = questions[0].agency
+    agencies = open_agencies(ledger.source, ledger.ledger_id, ledger.rosters, check_signatures)
+    logs = _ReadLogs({verifier.agency: verifier for verifier in agencies})
+    for name, verifier in logs.agencies.items():
+        is_wanted = wanted in ("", name)
+        verifier.run(list(map(head_in, receipts)) if is_wanted else (), is_indexed=is_wanted)
+    own = logs.agencies.get(wanted or agency_with(logs, logs.agencies, questions[0].entries[0]) or "")
+    if own is None:
+        text = Sentence("the log or the entry is not there")
+        return Answers(ledger=ledger, problems=[file_problem("log.missing", text)])
+    cards = certify_alone(own, agencies, receipts, with_cosignatures=True)
+    own.judge("leaf", witnesses_of(cards.values()))
+    problems = own.problems()
+    informant = replace(informant, last_day=own.standing.state.hour // 24 if own.standing.state else 0)
+    try:
+        views = [
+            check_excerpt(cut_excerpt(logs, own.agency, question), question, ledger, informant)
+            for question in questions
+        ]
+    except (Malformed, MissingData, Refused, VerificationError) as error:
+        return Answers(ledger=ledger, problems=problems or [file_problem("log.missing", str(error))])
+    views = [replace(view, problems=problems or view.problems) for view in views]
+    return Answers(ledger=ledger, views=views, warnings=own.warnings())
+
+
+@dataclass(frozen=True, slots=True)
+class _ReadLogs:
+    """The verifiers of all agencies, as `ledger.excerpt.cut.HeldLogs`."""
+
+    agencies: Mapping[str, AgencyVerifier]
+
+    def standing(self, agency: str) -> Standing[LogVerifier]:
+        return self.agencies[agency].standing
+
+    def certificates(self, branch: LogVerifier) -> tuple[Note | None, Mapping[int, Note]]:
+        certified = branch.cosignatures.certified
+        return certified.newest, certified.transitions
+
+    def card_entries(self, hashes: Set[bytes]) -> Iterator[Entry]:
+        logs = (log for agency in self.agencies.values() for log in agency.logs)
+        places = {
+            (placed.hash, placed.author): (log, placed.place.index)
+            for log in logs
+            for placed in log.own_cards()
+            if placed.hash in hashes
+        }
+        for log, index in places.values():
+            yield from (parse_leaf(raw).entry for raw in log.leaves(index, index + 1))
+
+    def pieces(self, branch: LogVerifier, kind: PieceKind) -> Sequence[bytes]:
+        """Return none, because the verifier has judged them all."""
+        return ()

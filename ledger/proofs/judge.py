@@ -1,0 +1,226 @@
+"""Judges one record or entry. Every verdict on a single record comes from `judge`.
+
+It keeps law 7 of docs/FORMAT.md: whatever a verdict shows or blames follows, by checked signatures, from the
+roster that the user trusts. Of the claim it believes only the entry's id and the record under it. Place, hour
+and author come from the log.
+
+One informant is enough to prove an entry. Signed bad news counts from any informant.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ledger.days import day_of
+from ledger.errors import Malformed, VerificationError
+from ledger.excerpt.view import Confirmation, Informant, LoggedLeaf, LogView
+from ledger.excerpt.whole import Answers
+from ledger.governance.authorization import Span, grants_on, theft_of, void_span
+from ledger.governance.roster import Roster
+from ledger.origin import Origin, Place, parse_origin
+from ledger.proofs.award import check_award
+from ledger.proofs.claim import Claim, ClaimedLeaf
+from ledger.proofs.record_proof import RecordProof
+from ledger.records.portfolio import fits_kind
+from ledger.schema.record_types import applied_kind, is_written_by_staff
+from ledger.sentence import Sentence, joined
+from ledger.verify.report import DISPUTED, Level, LogProblem, file_problem
+from ledger.verify.trust import retired_text
+
+_NOT_SIGNED = Sentence("the log's key has not signed the checkpoint in this file")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProvenRecord:
+    """An entry that a log has, by an author who was allowed to write, with the record that was claimed."""
+
+    view: LogView
+    logged: LoggedLeaf
+    record: RecordProof | None
+    """None if only the entry was claimed."""
+    confirmation: Confirmation | None
+    """None if only the log's owner has signed for the entry."""
+    informants: Sequence[Informant]
+    """Those who have shown the entry, and no bad news about it."""
+    is_revoked: bool
+    """Whether the author's key has been revoked since, without a theft."""
+
+    @property
+    def origin(self) -> Origin:
+        """The log and era in which the entry counts. After a repair, the claim may name another era."""
+        return self.view.origin(self.logged.place.era)
+
+
+def judge(claim: Claim, answers: Answers, level: Level) -> ProvenRecord | list[LogProblem]:
+    """Return what is proven of a claim, or the problems that keep it from being proven."""
+    if claim.receipt and claim.receipt.leaf.header.ledger_id != answers.ledger.ledger_id:
+        signed_for = claim.receipt.leaf.header.ledger_id.hex()
+        return [_false(Sentence("the entry was signed for another ledger, {ledger_id}", signed_for))]
+    settled_era = max((view.confirmed_end.era for view in answers.views), default=1)
+    problems = [*answers.problems, *_log_problems(claim, answers.views, settled_era)]
+    showing = [
+        view
+        for view in answers.views
+        if claim.entry_id in view.entries and _counts(view, view.entries[claim.entry_id].place, settled_era)
+    ]
+    if not showing:
+        return [*problems, *_absence(claim, answers.views, problems)]
+
+    view = max(showing, key=lambda view: (view.confirms(claim.entry_id), view.confirmed_end))
+    logged = view.entries[claim.entry_id]
+    is_confirmed = view.confirms(claim.entry_id)
+    problems += _false_parts(claim, view, logged)
+    problems += _theft(logged, showing, settled_era, is_confirmed=is_confirmed)
+    if level == "certified" and not is_confirmed:
+        problems.append(_uncertified(view, logged.place))
+    return problems or ProvenRecord(
+        view=view,
+        logged=logged,
+        record=claim.record,
+        confirmation=view.confirmation if is_confirmed else None,
+        informants=list(dict.fromkeys(view.informant for view in showing)),
+        is_revoked=any(logged.author.key in view.authority.revoked for view in showing),
+    )
+
+
+def _counts(view: LogView, place: Place, settled_era: int) -> bool:
+    """Return whether to believe a leaf. Old keys can add to an era that a certified repair has closed."""
+    return place < view.confirmed_end or view.confirmed_end.era == settled_era
+
+
+def _log_problems(claim: Claim, views: Sequence[LogView], settled_era: int) -> Iterator[LogProblem]:
+    """Yield what the informants prove against the log, unless another one proves a later repair."""
+    for view in views:
+        problems = list(view.problems)
+        if claim.receipt and view.is_forked_by(claim.receipt.note):
+            problems.append(view.problem(claim.receipt.head.era, "log.forked"))
+        is_outdated = view.confirmed_end.era < settled_era and not view.standing.contradicted
+        yield from (one for one in problems if not is_outdated or parse_origin(one.log).era >= settled_era)
+
+
+def _absence(claim: Claim, views: Sequence[LogView], known: Sequence[LogProblem]) -> Iterator[LogProblem]:
+    """Yield why no informant shows an entry. Only a whole log can prove that it is absent."""
+    whole = next((view for view in views if view.informant.last_day is not None), None)
+    if whole is None or claim.receipt is None:
+        if not known:
+            yield file_problem("log.missing", Sentence("no node proves that the entry is in the log"))
+        return
+    standing = whole.standing
+    place = claim.receipt.place
+    if place.era == standing.end.era and not whole.problems and not whole.has_signed(claim.receipt.note):
+        yield _false(_NOT_SIGNED)
+    elif known:  # while a log is forked or damaged, the entry may yet become a part of it
+        return
+    elif place < Place(standing.end.era, standing.end.size) or standing.limits.has_ended(place.era):
+        yield _false(
+            Sentence("the entry is not part of the log: it is forged, or a repair or a vote has cut it off")
+        )
+    else:
+        yield file_problem("log.missing", Sentence("your copy of the log ends before this entry"))
+
+
+def _false_parts(claim: Claim, view: LogView, logged: LoggedLeaf) -> Iterator[LogProblem]:
+    """Yield what is false in the file around a logged entry."""
+    if (
+        claim.receipt
+        and not view.has_signed(claim.receipt.note)
+        and not _may_be_of_rival(claim.receipt, logged, view)
+    ):
+        yield _false(_NOT_SIGNED)
+    try:
+        if claim.record:
+            _check_kind(claim.record, logged, view.ledger.rosters, is_award=claim.award is not None)
+        if claim.award:
+            keys = [key for key, use in view.authority.uses.items() if use == "system"]
+            check_award(claim.award, keys, view.ledger.rosters)
+    except (Malformed, VerificationError) as error:
+        yield _false(str(error))
+
+
+def _may_be_of_rival(receipt: ClaimedLeaf, logged: LoggedLeaf, view: LogView) -> bool:
+    """Return whether an entry may have come from a rival opening, whose log key no excerpt shows."""
+    is_elsewhere = logged.place.era > 1 and receipt.leaf.hash != logged.leaf.hash
+    return (
+        is_elsewhere
+        and receipt.origin == view.origin(receipt.origin.era)
+        and not view.keys_named_by(receipt.note)
+    )
+
+
+def _check_kind(
+    record: RecordProof, logged: LoggedLeaf, rosters: Sequence[Roster], *, is_award: bool
+) -> None:
+    """Raise `VerificationError` unless, by some roster version, a record fits its kind and its key's role.
+
+    Witnesses see only a record's hash, so a certificate says nothing about either.
+    """
+    shown = record.shown
+    role = logged.author.key_role
+    problem = Sentence("the record is not a valid {kind}", repr(shown.kind))
+    for roster in reversed(rosters):
+        kind = roster.record_schema.kinds.get(shown.kind)
+        if kind is None or not fits_kind(kind, shown):
+            continue
+        writers = {
+            "system" if name == "system" else "staff"
+            for name in applied_kind(kind, shown.fields).writing_roles
+        }
+        if role in writers and (is_written_by_staff(kind) or not is_award):
+            return
+        problem = Sentence("{kind} cannot be written with a {role} key", kind=kind.name, role=role)
+    raise VerificationError(problem)
+
+
+def _theft(
+    logged: LoggedLeaf, views: Sequence[LogView], settled_era: int, *, is_confirmed: bool
+) -> Iterator[LogProblem]:
+    """Yield a problem if the agency has reported that a thief had the author's key, or gave it its rights."""
+    key = logged.author.key
+    # One informant could leave out a valid grant, and show only a void one.
+    grants = {one for view in views for one in grants_on(view.authority, key, logged.leaf.day, logged.place)}
+    for view in views:
+        voided = [void_span(view.authority, grant.author, grant.place) for grant in grants]
+        theft = theft_of(view.authority, key, logged.place)
+        report = theft or (
+            max(filter(None, voided), key=lambda span: span.end) if voided and all(voided) else None
+        )
+        if report is None or not _counts(view, report.end, settled_era):
+            continue
+        if not is_confirmed:
+            yield _false(Sentence("the record was signed with a stolen key"))
+            return
+        sentences = [
+            Sentence("logged on {day}, and certified", day_of(logged.leaf.day)),
+            _report_text(view, report, is_own_key=theft is not None),
+            Sentence("Ask the school to record it again"),
+        ]
+        yield file_problem(DISPUTED, joined(". ", sentences))
+        return
+
+
+def _report_text(view: LogView, report: Span, *, is_own_key: bool) -> str:
+    day = day_of(view.leaves[report.end].leaf.day)
+    agency = view.ledger.title_of(view.authority.origin.agency)
+    if not is_own_key:
+        return Sentence(
+            "On {day}, {agency} reported that a thief gave the key its rights", day=day, agency=agency
+        )
+    if report.start not in view.leaves:
+        return Sentence("On {day}, {agency} reported the key stolen", day=day, agency=agency)
+    since = day_of(view.leaves[report.start].leaf.day)
+    return Sentence(
+        "On {day}, {agency} reported the key stolen since {since}", day=day, agency=agency, since=since
+    )
+
+
+def _uncertified(view: LogView, place: Place) -> LogProblem:
+    retired = next((one.roster for one in view.confirmations if place < one.end), None)
+    waiting = Sentence(
+        "entry {index} of {origin} is not certified yet", index=place.index, origin=view.origin(place.era)
+    )
+    return file_problem("log.level", waiting if retired is None else retired_text(retired))
+
+
+def _false(text: str) -> LogProblem:
+    return file_problem("record.proof", text)

@@ -1,0 +1,296 @@
+"""Makes the report on a single file or id, from what `ledger.proofs.judge` has proven."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ledger.days import day_of
+from ledger.errors import LaterLeaf, LedgerError, MissingData, VerificationError
+from ledger.excerpt.form import WANTED_MAX, Question
+from ledger.excerpt.view import Informant, LogView
+from ledger.excerpt.whole import Answers
+from ledger.forks.evidence import Fork, accused_key
+from ledger.origin import Place
+from ledger.proofs.claim import Claim
+from ledger.proofs.inventory import Conviction, ProvenFile, SavedRecords, check_inventory, convictions
+from ledger.proofs.judge import ProvenRecord, judge
+from ledger.records.record import Record
+from ledger.schema.record_types import is_written_by_staff
+from ledger.sentence import Sentence
+from ledger.tlog.note import check_note
+from ledger.tlog.policy import NO_QUORUM, Policy, check_quorum
+from ledger.verify.report import (
+    InputKind,
+    Level,
+    LogProblem,
+    LogReport,
+    Report,
+    VotedAway,
+    count_bodies,
+    default_level,
+    file_problem,
+)
+
+_OF_RECORD = (
+    Sentence("who the pupil is"),
+    Sentence("whether the record has been corrected or withdrawn since (ask for a link)"),
+    Sentence("whether the key's school and role were allowed to write it"),
+)
+_OF_AWARD = Sentence("the award's web addresses, and whether it has expired or was revoked")
+_OF_ENTRY = Sentence("what the entry's records say")
+_OF_SAVED = Sentence("anything else that the file says")
+_NOT_WHOLE = Sentence("whether the file has all of the child's records")
+_OF_RIVAL = Sentence("the place and time that the file states, which a repair has replaced")
+_OF_POLICY = Sentence(
+    "that the policy's keys belong to the ledger, that the author had any right to write this, and that no "
+    "key was stolen"
+)
+_HEADLINES: Mapping[InputKind, str] = {"evidence": "proven", "key": "undamaged"}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FileReport(Report):
+    """The report on a single file, or on an entry's id."""
+
+    unchecked: tuple[str, ...] = ()
+    proven: Sequence[ProvenRecord] = ()
+    """Of a family's file, the records that are proven, even if others are not."""
+    owners: Mapping[bytes, Record] = field(default_factory=dict, repr=False)
+    """Of a family's file, the whole records by their hashes."""
+    convicted: Sequence[Conviction] = ()
+    informants: Sequence[Informant] = ()
+    """If anything is proven, those who have shown all of it; otherwise all who have answered."""
+    silent: Sequence[str] = ()
+    titles: Mapping[str, str] = field(default_factory=dict)
+    """The agencies' titles by id."""
+    what: str = ""
+    """What is proven of a roster or a card."""
+    fork: Fork | None = None
+    is_by_policy: bool = False
+
+    @property
+    def headline(self) -> str:
+        """As for a ledger, or "proven" (a fork), "undamaged" (a key file) or "matches-policy"."""
+        usual = super(FileReport, self).headline  # with slots, a bare super() names another class
+        if self.problems:
+            return usual
+        return "matches-policy" if self.is_by_policy else _HEADLINES.get(self.input_kind, usual)
+
+    def value(self) -> dict[str, Any]:
+        """Return the report as the JSON object that ``pledger verify --json`` prints."""
+        value = Report.value(self)
+        value["proven"] = list(map(self._proven_value, self.proven))
+        value["sources"] = [{"place": one.place, "agency": one.agency} for one in self.informants]
+        if self.input_kind == "saved":
+            value["convicted"] = [conviction.value() for conviction in self.convicted]
+        if self.what:
+            value["what"] = self.what
+        if self.fork is not None:
+            value |= {"verdict": "proven", "bytes": len(self.fork.evidence), **fork_value(self.fork)}
+        return value
+
+    def _proven_value(self, proven: ProvenRecord) -> dict[str, Any]:
+        logged = proven.logged
+        value = {
+            "entry_id": logged.leaf.header.entry_id.hex(),
+            "origin": str(proven.origin),
+            "index": logged.place.index,
+            "logged_on": str(day_of(logged.leaf.day)),
+            "agency": proven.origin.agency,
+            "agency_title": self.titles[proven.origin.agency],
+            "author": logged.author.key.hex(),
+            "key_role": logged.author.key_role,
+            "cosigners": list(proven.confirmation.cosigners) if proven.confirmation else [],
+        }
+        if proven.record is None:
+            return value
+        value |= {"record": proven.record.record_hash.hex(), **proven.record.content}
+        if whole := self.owners.get(proven.record.record_hash):
+            replaced = whole.supersedes.hex() if whole.supersedes else None
+            value |= {"pseudonym": whole.pseudonym.hex(), "issuer": whole.issuer, "supersedes": replaced}
+        return value
+
+
+def fork_value(fork: Fork) -> dict[str, Any]:
+    """Return a proven fork as JSON: its log, its kind, its index, and the key that signed it."""
+    accused = accused_key([fork.evidence])
+    return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}
+
+
+def problem_of(error: LedgerError) -> LogProblem:
+    """Return the problem of a file whose parser or check has raised an error."""
+    if isinstance(error, LaterLeaf):
+        return file_problem("leaf.version", str(error))
+    return file_problem("log.missing" if isinstance(error, MissingData) else "record.proof", str(error))
+
+
+def questions_about(claims: Iterable[Claim], files: Iterable[SavedRecords] = ()) -> list[Question]:
+    """Return what a log has to show for claims about one agency, and for families' inventories."""
+    distinct = list(
+        {(claim.entry_id, claim.receipt and claim.receipt.head): claim for claim in claims}.values()
+    )
+    agency = distinct[0].agency
+    questions = []
+    for start in range(0, len(distinct), WANTED_MAX):
+        batch = distinct[start : start + WANTED_MAX]
+        sizes = sorted({claim.receipt.head.size for claim in batch if claim.receipt})
+        questions.append(
+            Question(agency=agency, entries=tuple(one.entry_id for one in batch), sizes=tuple(sizes))
+        )
+    if ends := tuple(file.inventory.size for file in files if file.inventory and file.inventory.size):
+        questions.append(Question(agency=agency, sizes=ends, places=tuple(Place(1, end - 1) for end in ends)))
+    return questions
+
+
+def report_on_claim(kind: InputKind, claim: Claim, answers: Answers, level: Level | None) -> FileReport:
+    """Return the report on a proof, an award, a receipt or an id. The level None is `default_level`."""
+    report = _report(kind, [claim], answers, level)
+    if report.problems:
+        return report
+    [proven] = report.proven
+    unchecked = list(_OF_RECORD) if proven.record else [_OF_ENTRY]
+    if claim.award:
+        unchecked.append(_OF_AWARD)
+    if claim.receipt and claim.receipt.leaf.hash != proven.logged.leaf.hash:
+        unchecked.append(_OF_RIVAL)
+    return replace(report, unchecked=tuple(unchecked), shown=proven.record.content if proven.record else None)
+
+
+def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: Level | None) -> FileReport:
+    """Return the report on a family's files, by name. Two files can prove that the node hides records."""
+    claims = [claim for file in files.values() for claim in file.claims.values()]
+    report = _report("saved", claims, answers, level)
+    problems = [*report.problems, *_unproven_texts(files.values(), answers)]
+    try:
+        checked = {name: _proven_file(file, answers) for name, file in files.items()}
+    except VerificationError as error:
+        return replace(report, problems=(*problems, problem_of(error)), proven=())
+    proven = {name: file for name, file in checked.items() if file is not None}
+    convicted = convictions(proven, answers.ledger.rosters)
+    problems += [file_problem("record.hidden", conviction.text) for conviction in convicted]
+    if len(files) > 1 and len(proven) < len(files) and not problems:
+        text = Sentence("the files cannot be compared, because the log does not confirm the node's inventory")
+        problems.append(file_problem("log.missing", text))
+    is_whole = any(file.saved.is_whole for file in proven.values())
+    return replace(
+        report,
+        problems=tuple(problems),
+        owners={name: record for file in files.values() for name, record in file.records.items()},
+        convicted=convicted,
+        unchecked=(*_OF_RECORD, *(() if is_whole else [_NOT_WHOLE]), _OF_SAVED),
+    )
+
+
+def report_by_policy(
+    kind: InputKind, claim: Claim, policy: Policy, ledger_id: bytes, level: Level | None
+) -> FileReport:
+    """Compare a proof's checkpoint with a tlog-policy. No roster is read, so nothing is verified."""
+    report = FileReport(ledger_id=ledger_id, input_kind=kind, is_by_policy=True)
+    try:
+        _check_policy(claim, policy, ledger_id, level)
+    except LedgerError as error:
+        return replace(report, problems=(problem_of(error),))
+    return replace(report, shown=claim.record.content if claim.record else None, unchecked=(_OF_POLICY,))
+
+
+def _check_policy(claim: Claim, policy: Policy, ledger_id: bytes, level: Level | None) -> None:
+    receipt = claim.receipt
+    assert receipt is not None, "each file has a receipt"
+    if receipt.leaf.header.ledger_id != ledger_id:
+        raise VerificationError(
+            "the entry was signed for another ledger, {ledger_id}", receipt.leaf.header.ledger_id.hex()
+        )
+    if str(receipt.origin) not in policy.logs:
+        raise MissingData("the policy has no key for {origin}", receipt.origin)
+    check_note(receipt.note, [policy.logs[str(receipt.origin)]])
+    if claim.award is not None:
+        raise MissingData(
+            "a policy file does not contain the key that signs awards: pass a dossier or a node's address "
+            "to --log-keys"
+        )
+    if level == "certified" and policy.quorum == NO_QUORUM:
+        raise MissingData("the policy requires no cosignature, so it certifies nothing")
+    try:
+        check_quorum(policy, receipt.note)
+    except LedgerError as error:  # the witnesses may yet cosign
+        raise MissingData(str(error)) from None
+
+
+def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: Level | None) -> FileReport:
+    ledger = answers.ledger
+    usual = default_level(ledger.rosters)
+    results = [judge(claim, answers, level or usual) for claim in claims]
+    problems = (problem for result in results if isinstance(result, list) for problem in result)
+    by_record = {
+        one.record and one.record.record_hash: one for one in results if isinstance(one, ProvenRecord)
+    }
+    proven = list(by_record.values())
+    answered = dict.fromkeys(view.informant for view in answers.views)
+    report = FileReport(
+        ledger_id=ledger.ledger_id,
+        input_kind=kind,
+        problems=tuple(dict.fromkeys(problems)),
+        warnings=tuple(answers.warnings),
+        caveats=tuple(ledger.caveats()),
+        is_alone=usual == "leaf",
+        informants=[who for who in answered if all(who in one.informants for one in proven)],
+        silent=answers.silent,
+        titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
+    )
+    return _with_proven(report, proven) if proven else report
+
+
+def _with_proven(report: FileReport, proven: Sequence[ProvenRecord]) -> FileReport:
+    view = proven[0].view
+    held = sum(one.record is not None for one in proven)
+    withheld = sum(one.logged.leaf.header.records_count for one in proven if one.record is None)
+    lost = view.standing.voted_away
+    return replace(
+        report,
+        proven=proven,
+        logs=(_log_line(view),),
+        entries=len({one.logged.place for one in proven}),
+        records=held + withheld,
+        bodies=count_bodies(held=held, withheld=withheld),
+        rests_on="quorum" if all(one.confirmation for one in proven) else "owner",
+        repairs=tuple(view.repairs()),
+        voted_away=tuple(
+            VotedAway(origin=str(view.origin(one.era)), size=one.size, root=one.root) for one in lost
+        ),
+    )
+
+
+def _log_line(view: LogView) -> LogReport:
+    end = view.standing.end
+    origin = view.origin(end.era)
+    certified_size = view.confirmed_end.index if view.confirmed_end.era == end.era else 0
+    return LogReport(
+        origin=str(origin),
+        agency=origin.agency,
+        era=end.era,
+        size=end.size,
+        root=end.root,
+        certified_size=certified_size,
+    )
+
+
+def _unproven_texts(files: Iterable[SavedRecords], answers: Answers) -> Iterator[LogProblem]:
+    """Yield a problem for staff records without a proof. Honest files have requests that await the log."""
+    kinds = answers.ledger.rosters[-1].record_schema.kinds
+    unproven = [name for file in files for name in file.unproven_kinds]
+    if count := sum(name not in kinds or is_written_by_staff(kinds[name]) for name in unproven):
+        text = Sentence(
+            "the file shows {count} record without a proof",
+            count,
+            plural="the file shows {count} records without a proof",
+        )
+        yield file_problem("log.missing", text)
+
+
+def _proven_file(saved: SavedRecords, answers: Answers) -> ProvenFile | None:
+    """Return a file if the log confirms its records and its inventory. The node's own signatures suffice."""
+    results = {name: judge(claim, answers, "leaf") for name, claim in saved.claims.items()}
+    proven = {name: result for name, result in results.items() if isinstance(result, ProvenRecord)}
+    return check_inventory(saved, proven, answers.views) if len(proven) == len(results) else None

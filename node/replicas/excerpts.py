@@ -1,0 +1,84 @@
+"""Answers questions about single entries of any log that this node holds, from its indexes.
+
+Like the static files, an excerpt shows a main branch only up to its published checkpoint.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import replace
+
+from ledger.entry import Entry
+from ledger.excerpt.cut import NOTHING, agency_with, cut_excerpt
+from ledger.excerpt.form import format_message, parse_question
+from ledger.forks.standing import Standing
+from ledger.log.layout import PieceKind
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import ChainState
+from ledger.origin import Head
+from ledger.tlog.note import Note, parse_note
+from node.replicas.replicas import Replicas
+from node.store.log_state import BranchPrefix, StoredBranch
+from node.store.log_stores import LogStores
+from node.store.logs import MAIN
+
+
+class Excerpts:
+    """The logs of a node, as `ledger.excerpt.cut.HeldLogs`."""
+
+    def __init__(self, stores: LogStores, replicas: Replicas) -> None:
+        self._stores = stores
+        self._replicas = replicas
+
+    def answer(self, body: bytes) -> bytes:
+        """Return the excerpt for an encoded question; raise `Malformed` for any other body."""
+        question = parse_question(body)
+        agencies = dict.fromkeys(origin.agency for origin in self._replicas.logs())
+        agency = question.agency
+        if question.entries and not agency:
+            agency = agency_with(self, agencies, question.entries[0]) or ""
+        return format_message(cut_excerpt(self, agency, question) if agency in agencies else NOTHING)
+
+    def standing(self, agency: str) -> Standing[StoredBranch]:
+        """Return the standing that a reader of the published files would find."""
+        return self._stores.histories.standing_among(agency, self._published(agency), self._state_at)
+
+    def certificates(self, branch: StoredBranch) -> tuple[Note | None, Mapping[int, Note]]:
+        """Return a branch's newest certified checkpoint, and its transitions."""
+        newest = self._stores.leaves.certified_checkpoint(str(branch.origin), branch.name)
+        stored = self._replicas.certification.transitions(str(branch.origin), branch.name)
+        transitions = {version: parse_note(raw) for version, raw in stored.items()}
+        return None if newest is None else parse_note(newest), transitions
+
+    def card_entries(self, hashes: Set[bytes]) -> Iterator[Entry]:
+        """Yield the entries with these cards."""
+        places = {
+            (placed.hash, placed.author): (placed.card.origin, placed.place.index, branch)
+            for branch, placed in self._replicas.certification.cards_with_branches()
+            if placed.hash in hashes
+        }
+        for place in places.values():
+            yield parse_leaf(self._stores.leaves.leaf(*place)).entry
+
+    def pieces(self, branch: StoredBranch, kind: PieceKind) -> Sequence[bytes]:
+        """Return the evidence, or the unexplained checkpoints, of a branch's era."""
+        return self._replicas.published.pieces(branch.origin, kind)
+
+    def _published(self, agency: str) -> Iterator[StoredBranch]:
+        histories = self._stores.histories
+        for origin in histories.eras(agency):
+            for branch in histories.of_era(origin):
+                if branch.name != MAIN:
+                    yield branch
+                elif published := self._replicas.published.checkpoint(origin):
+                    note, checkpoint = published
+                    yield replace(branch, note=note, head=Head(origin.era, checkpoint.size, checkpoint.root))
+
+    def _state_at(self, branch: StoredBranch, size: int) -> ChainState:
+        """Return a state with at least the rights below ``size``, without reading all grants again."""
+        in_memory = self._replicas.states().get(str(branch.origin))
+        if in_memory is not None and branch.name == MAIN and size == branch.head.size:
+            return in_memory
+        histories = self._stores.histories
+        authority = histories.authority(BranchPrefix(branch.origin, branch.name, size))
+        return replace(histories.empty(branch.origin), authority=authority)

@@ -1,0 +1,188 @@
+"""Gets the answers about an entry: from a copy of the ledger, or from the nodes of two agencies.
+
+A node can leave a report of theft out of its excerpt, so a second agency is asked. A node also learns which
+entry is being checked, and the child's own agency knows whose it is. So an outsider asks that agency last.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from ledger.errors import LedgerError, Violation
+from ledger.excerpt.form import Question
+from ledger.excerpt.view import Informant, check_excerpt
+from ledger.excerpt.whole import Answers, read_whole
+from ledger.governance.authorization import SignedCard
+from ledger.governance.quorum import parse_card_entries
+from ledger.sentence import Sentence
+from ledger.tlog.note import Note
+from ledger.verify.trust import Trust, TrustedSource
+from pledger.base.workers import verify_many
+from pledger.client.networks import Network
+from pledger.dossier.addresses import open_named_node, open_source
+from pledger.dossier.sources import HttpSource
+from pledger.protocol.messages import MSGPACK, OtherAnswer, Procedure, Request, Unreachable
+from pledger.protocol.node_name import NodeName, name_in
+from pledger.protocol.procedures import fetch_excerpt
+
+AGENCIES_WANTED = 2
+TRIES_MAX = 5
+"""Most addresses that are tried beside the user's own choice."""
+TIMEOUT_S = 10
+"""For each request to such an address. Another node can take its place."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Inquiry:
+    """What to ask about a log, and where to begin."""
+
+    trust: Trust
+    place: str
+    """A dossier, a folder or an address."""
+    questions: Sequence[Question]
+    receipts: Collection[Note] = ()
+    networks: Sequence[Network] = ()
+    """The private networks in which other agencies' nodes may be asked."""
+
+
+def inquire(inquiry: Inquiry) -> Answers | Violation:
+    """Return the answers, or why the rosters at the first place are refused; raise `Unreachable` if it is."""
+    trust = inquiry.trust
+    with open_source(inquiry.place) as source:
+        node = source.client.run(_fetch_introduction()) if isinstance(source, HttpSource) else None
+        if node and trust.own_rosters and node[0].ledger_id == trust.ledger_id:
+            ledger = trust.admit(source, ()).continued_at(source)
+        else:
+            ledger = trust.open(source)
+        if isinstance(ledger, Violation):
+            return ledger
+        if node is None:
+            return _read_whole(inquiry, ledger, Informant(inquiry.place))
+        while True:
+            answers = _Round(inquiry, ledger, *node).run()
+            if len(answers.ledger.rosters) == len(ledger.rosters):
+                return answers
+            ledger = answers.ledger  # a later vote may have ended the log that the first node has shown
+
+
+def _fetch_introduction() -> Procedure[tuple[NodeName, bytes] | None]:
+    """Return the name that a node gives itself, and its card entries; None if the server has only files."""
+    try:
+        response = yield Request(method="GET", path="/v1/cards", media_type=MSGPACK)
+    except OtherAnswer:
+        return None
+    name = name_in(response)
+    return (name, response.body) if name and response.is_success else None
+
+
+def _read_whole(inquiry: Inquiry, ledger: TrustedSource, informant: Informant) -> Answers:
+    questions = [question.from_reader(ledger.trusted.version) for question in inquiry.questions]
+    return read_whole(ledger, informant, questions, verify_many, inquiry.receipts)
+
+
+class _Round:
+    """Asks one node after another, under one list of roster versions."""
+
+    def __init__(self, inquiry: Inquiry, ledger: TrustedSource, first: NodeName, card_entries: bytes) -> None:
+        self._inquiry = inquiry
+        self._ledger = ledger
+        self._claimed_agency = first.agency
+        self._answers = Answers(ledger=ledger)
+        self._cards: Mapping[str, SignedCard] = {}
+        try:
+            self._cards = parse_card_entries(card_entries, ledger.rosters[-1], ledger.ledger_id)
+        except LedgerError as error:  # the roster has addresses too
+            self._note_silence(inquiry.place, error)
+        place = inquiry.place
+        self._is_own = bool(inquiry.trust.own_rosters) and place == inquiry.trust.url
+        is_named = first.agency in ledger.rosters[-1].agencies and (
+            self._is_own or place.rstrip("/") in self._addresses(first.agency)
+        )
+        self._first = Informant(place, first.agency if is_named else None)
+
+    def run(self) -> Answers:
+        """Return what the nodes have proven; nothing but the rosters as soon as a node has later ones."""
+        for informant in self._informants():
+            if any(informant.agency == view.informant.agency for view in self._answers.views):
+                continue
+            try:
+                if informant is self._first:
+                    self._ask(self._ledger, informant)
+                elif later := self._ask_other(informant):
+                    return Answers(ledger=replace(later, source=self._ledger.source))
+            except LedgerError as error:
+                self._note_silence(informant.place, error)
+            if self._has_enough():
+                break
+        return self._answers
+
+    def _informants(self) -> list[Informant]:
+        """Return the user's node and some others, each at one of its addresses, in the order of asking."""
+        issuer = self._inquiry.questions[0].agency
+        agencies = [name for name in self._ledger.rosters[-1].agencies if name != self._first.agency]
+        random.shuffle(agencies)
+        ranked = [
+            (rank, Informant(url, name))
+            for name in agencies
+            for rank, url in enumerate(self._addresses(name))
+        ]
+        ranked.sort(key=lambda pair: (pair[1].agency == issuer, pair[0]))
+        others = [informant for _, informant in ranked[:TRIES_MAX]]
+        is_last = self._claimed_agency == issuer and not self._is_own
+        return [*others, self._first] if is_last else [self._first, *others]
+
+    def _addresses(self, agency: str) -> list[str]:
+        """Return the addresses on an agency's card, or else that in the roster."""
+        card = self._cards.get(agency)
+        urls = card.card.urls if card else [self._ledger.rosters[-1].urls.get(agency, "")]
+        return [url.rstrip("/") for url in urls if url.startswith(("http://", "https://"))]
+
+    def _has_enough(self) -> bool:
+        """Return whether two agencies have shown each entry, and one of them its certificate."""
+        for entry_id in (name for question in self._inquiry.questions for name in question.entries):
+            views = [view for view in self._answers.views if entry_id in view.entries]
+            agencies = {view.informant.agency for view in views} - {None}
+            if len(agencies) < AGENCIES_WANTED or not any(view.confirms(entry_id) for view in views):
+                return False
+        return True
+
+    def _ask_other(self, informant: Informant) -> TrustedSource | None:
+        """Ask a node that the user has not chosen. If it has later rosters, return these instead."""
+        name = NodeName(str(informant.agency), self._ledger.ledger_id)
+        with open_named_node(
+            informant.place, self._inquiry.place, self._inquiry.networks, TIMEOUT_S, name
+        ) as source:
+            ledger = self._ledger.continued_at(source)
+            if isinstance(ledger, Violation):
+                raise ledger.rule.error(str(ledger))
+            if len(ledger.rosters) > len(self._ledger.rosters):
+                return ledger
+            self._ask(ledger, informant)
+        return None
+
+    def _ask(self, ledger: TrustedSource, informant: Informant) -> None:
+        assert isinstance(ledger.source, HttpSource)
+        cards = list(self._cards.values())
+        for bare in self._inquiry.questions:
+            question = bare.from_reader(ledger.trusted.version, [card.hash for card in cards])
+            excerpt = ledger.source.client.run(fetch_excerpt(question))
+            if excerpt is None:
+                self._read_old_node(informant)
+                return
+            view = check_excerpt(excerpt, question, ledger, informant, cards)
+            self._answers = replace(self._answers, views=[*self._answers.views, view])
+
+    def _read_old_node(self, informant: Informant) -> None:
+        """Download all logs of a node without excerpts, but only of the node that the user has chosen."""
+        if informant is not self._first:
+            raise Unreachable("this node is too old to prove a single entry")
+        whole = _read_whole(self._inquiry, self._ledger, informant)
+        self._answers = replace(
+            whole, views=[*self._answers.views, *whole.views], silent=self._answers.silent
+        )
+
+    def _note_silence(self, url: str, error: LedgerError) -> None:
+        text = Sentence("{url} gave no usable answer: {problem}", url=url, problem=error)
+        self._answers = replace(self._answers, silent=[*self._answers.silent, text])

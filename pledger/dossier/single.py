@@ -1,0 +1,214 @@
+"""Verifies a single file, or an entry's id. The command, the office and the API all call this module."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import BinaryIO
+
+from ledger import crypto
+from ledger.entry import Entry, public_hash, records_root
+from ledger.errors import Malformed, MissingData, VerificationError, Violation
+from ledger.excerpt.whole import Answers
+from ledger.forks.evidence import Fork, check_evidence, parse_evidence
+from ledger.governance.roster import Roster, parse_roster
+from ledger.proofs.claim import Claim, claim_of_id, parse_claim
+from ledger.proofs.inventory import FILE_BYTES_MAX, SavedRecords, parse_saved
+from ledger.proofs.kinds import is_single, kind_of
+from ledger.proofs.verdict import (
+    FileReport,
+    problem_of,
+    questions_about,
+    report_by_policy,
+    report_on_claim,
+    report_on_saved,
+)
+from ledger.sentence import Sentence
+from ledger.tlog.policy import Policy
+from ledger.verify.ledger import open_agencies
+from ledger.verify.report import InputKind, Level, LogProblem, file_problem
+from ledger.verify.trust import Trust, TrustedSource
+from pledger.base.files import is_file
+from pledger.base.workers import verify_many
+from pledger.client.networks import Network
+from pledger.dossier.addresses import is_address, open_source
+from pledger.dossier.informants import Inquiry, inquire
+from pledger.protocol.entries import parse_entry_file
+
+BEGINNING_BYTES = 1024
+"""Bytes to read in order to tell a single file from a dossier."""
+_FALSE_DATA = (Malformed, MissingData, VerificationError)
+
+
+def beginning_of(place: str) -> bytes:
+    """Return the first bytes of a file; empty bytes for a folder or an address."""
+    if is_address(place) or not is_file(Path(place)):
+        return b""
+    with Path(place).open("rb") as stream:
+        return stream.read(BEGINNING_BYTES)
+
+
+def read_single(place: str) -> bytes | None:
+    """Return the content of a single file; None for a whole ledger, or for a file that is named like one."""
+    if place.lower().endswith(".zip") or not is_single(beginning_of(place)):
+        return None
+    with Path(place).open("rb") as stream:
+        return read_bounded(stream, place)
+
+
+def read_bounded(stream: BinaryIO, name: str) -> bytes:
+    """Return a single file from a stream; raise `Malformed` if it is longer than any such file."""
+    data = stream.read(FILE_BYTES_MAX + 1)
+    if len(data) > FILE_BYTES_MAX:
+        raise Malformed(
+            "{path} is too large for a proof: the limit is {most} bytes", path=name, most=FILE_BYTES_MAX
+        )
+    return data
+
+
+def match_policy(data: bytes, policy: Policy, ledger_id: bytes, level: Level | None) -> FileReport:
+    """Compare a receipt or a record proof with a tlog-policy that the user has chosen."""
+    try:
+        return report_by_policy(kind_of(data), parse_claim(data), policy, ledger_id, level)
+    except _FALSE_DATA as error:
+        return FileReport(ledger_id=ledger_id, input_kind=kind_of(data), problems=(problem_of(error),))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SingleVerifier:
+    """The user's choices: whom to trust, where the logs are, and how much to require.
+
+    False or missing data gives a report with problems. The methods raise `Unreachable` if ``place`` does not
+    answer, and another `LedgerError` if it is no ledger at all.
+    """
+
+    trust: Trust
+    place: str
+    level: Level | None = None
+    networks: Sequence[Network] = ()
+
+    def verify_id(self, entry_id: bytes) -> FileReport:
+        """Verify that some log has an entry."""
+        return self._verify_claim("id", claim_of_id(entry_id))
+
+    def verify_file(self, name: str, data: bytes) -> FileReport:
+        """Verify a file of any kind. Raise `Malformed` for a key file, and for an operator's damaged file."""
+        match kind := kind_of(data):
+            case "saved":
+                return self.verify_saved({name: data})
+            case "evidence":
+                return self._verify_by_roster(kind, partial(_prove_fork, parse_evidence(data)))
+            case "roster":
+                return self._verify_by_roster(kind, partial(_describe_roster, parse_roster(data)))
+            case "card":
+                return self._verify_by_roster(kind, partial(_describe_card, parse_entry_file(data, name)))
+            case "key":
+                raise Malformed("{path} is a key file, which no ledger can confirm", name)
+        try:
+            claim = parse_claim(data)
+        except _FALSE_DATA as error:
+            return self._refusal(kind, problem_of(error))
+        return self._verify_claim(kind, claim)
+
+    def verify_saved(self, contents: Mapping[str, bytes]) -> FileReport:
+        """Verify a family's files, given by name. Raise `Malformed` if two files cannot be compared."""
+        try:
+            files = {name: parse_saved(data) for name, data in contents.items()}
+        except _FALSE_DATA as error:
+            return self._refusal("saved", problem_of(error))
+        if len({(file.agency, file.pseudonym) for file in files.values()}) > 1:
+            raise Malformed(
+                "these files are not about the same child at the same agency, so they cannot be compared"
+            )
+        answers = self._ask(
+            [claim for file in files.values() for claim in file.claims.values()], files.values()
+        )
+        if isinstance(answers, Violation):
+            return self._refusal("saved", answers)
+        return report_on_saved(files, answers, self.level)
+
+    def _verify_claim(self, kind: InputKind, claim: Claim) -> FileReport:
+        answers = self._ask([claim])
+        if isinstance(answers, Violation):
+            return self._refusal(kind, answers)
+        return report_on_claim(kind, claim, answers, self.level)
+
+    def _ask(self, claims: Sequence[Claim], files: Iterable[SavedRecords] = ()) -> Answers | Violation:
+        inquiry = Inquiry(
+            trust=self.trust,
+            place=self.place,
+            questions=questions_about(claims, files),
+            receipts={claim.receipt.note for claim in claims if claim.receipt},
+            networks=self.networks,
+        )
+        return inquire(inquiry)
+
+    def _verify_by_roster(self, kind: InputKind, check: Callable[[TrustedSource], str | Fork]) -> FileReport:
+        with open_source(self.place) as source:
+            ledger = self.trust.open(source)
+            if isinstance(ledger, Violation):
+                return self._refusal(kind, ledger)
+            try:
+                found = check(ledger)
+            except _FALSE_DATA as error:
+                return self._refusal(kind, problem_of(error))
+        report = FileReport(ledger_id=ledger.ledger_id, input_kind=kind, caveats=tuple(ledger.caveats()))
+        return replace(report, fork=found) if isinstance(found, Fork) else replace(report, what=found)
+
+    def _refusal(self, kind: InputKind, reason: LogProblem | Violation) -> FileReport:
+        problem = file_problem(reason.rule.name, reason.detail) if isinstance(reason, Violation) else reason
+        return FileReport(ledger_id=self.trust.ledger_id, input_kind=kind, problems=(problem,))
+
+
+def _prove_fork(claimed: Fork, ledger: TrustedSource) -> Fork:
+    """Check evidence with the keys in the accused log. The log is read whole, for its rival openings."""
+    origin = claimed.origin
+    for agency in open_agencies(ledger.source, ledger.ledger_id, ledger.rosters, verify_many):
+        if agency.tree.origin(origin.era) == origin:
+            agency.run()
+            suspects = agency.standing.suspects(origin.era)
+            if claimed.kind != "opening" and not suspects.log_keys:
+                raise MissingData(
+                    "the key of {origin} is not in this copy: give a dossier or a node's address", origin
+                )
+            return check_evidence(claimed.evidence, suspects)
+    raise VerificationError("the log {origin} does not belong to any agency in the known rosters", origin)
+
+
+def _describe_roster(roster: Roster, ledger: TrustedSource) -> str:
+    if all(version.hash != roster.hash for version in ledger.rosters):
+        raise MissingData(
+            "this roster is not part of the ledger: it is a draft or a forgery. To see what it would "
+            "change, run pledger roster show"
+        )
+    return Sentence(
+        "version {version} of the roster of ledger {ledger}; the newest known version is {newest}",
+        version=roster.version,
+        ledger=roster.ledger,
+        newest=len(ledger.rosters),
+    )
+
+
+def _describe_card(entry: Entry, ledger: TrustedSource) -> str:
+    rosters = ledger.rosters
+    header = entry.header
+    root_keys = {roster.agencies.get(header.agency) for roster in rosters}
+    if header.ledger_id != rosters[0].hash or header.author not in root_keys:
+        raise VerificationError(
+            "the entry is not signed by a root key of {agency} in this ledger", header.agency
+        )
+    crypto.check_signature(*entry.signed_message)
+    if not entry.bodies or records_root(list(map(public_hash, entry.bodies))) != header.records_root:
+        raise VerificationError("the entry was changed after it was signed")
+    if header.author != rosters[-1].agencies.get(header.agency):
+        raise MissingData(
+            "the entry is signed by a former root key of {agency}, so it counts only if it is in the log: "
+            "verify the whole ledger",
+            header.agency,
+        )
+    return Sentence(
+        "an entry signed by a root key of {agency}. Whether it is in the log was not checked",
+        header.agency,
+    )
