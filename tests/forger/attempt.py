@@ -1,0 +1,102 @@
+"""Describes one attempt: what truly happened, what the user is given, and whom she trusts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, TypeAlias
+
+from ledger.days import day_of
+from ledger.log.leaf import parse_leaf
+from ledger.tlog.merkle import leaf_hash, root_of
+from ledger.verify.checkpoints import read_claim
+from tests.forger.servers import Node, Website
+from tests.support.memory_ledger import Files, Log
+
+FORGED = "Forged"
+"""Every false text has this word, so that it can be found in whatever people read."""
+
+
+class Verdict(NamedTuple):
+    """A headline, which is empty if the input was refused, and an exit code."""
+
+    headline: str
+    exit_code: int
+
+
+VERIFIED = Verdict("verified", 0)
+SELF_SIGNED = Verdict("self-signed", 0)
+PROVEN = Verdict("proven", 0)
+UNDAMAGED = Verdict("undamaged", 0)
+MATCHES_POLICY = Verdict("matches-policy", 0)
+FAILED = Verdict("failed", 1)
+INCOMPLETE = Verdict("incomplete", 3)
+FORKED = Verdict("forked", 8)
+DISPUTED = Verdict("disputed", 8)
+
+# The warnings that go with the known limits of docs/THREATS.md.
+FOUNDERS = "rests on the ledger's founders"
+ONE_NODE = "No second agency has answered"
+ONE_COPY = "no theft or fork is reported by the copy"
+SCOPE = "allowed to write"
+
+
+@dataclass(kw_only=True)
+class Truth:
+    """What truly happened. Ids, keys and hashes are in hex, as in an answer."""
+
+    records: list[tuple[str, dict[str, Any]]] = field(default_factory=list)
+    """Agency and content of each record that a rightful author has made."""
+    leaves: set[tuple[str, int, str, str, str]] = field(default_factory=set)
+    """Origin, index, entry id, author and day of each leaf that was published."""
+    roots: set[str] = field(default_factory=set)
+    confirmed: set[str] = field(default_factory=set)
+    """The entries that other agencies have signed for."""
+    stolen: set[str] = field(default_factory=set)
+    """The entries that their agency has reported as a thief's."""
+    cheats: set[str] = field(default_factory=set)
+    """The agencies whose keys have signed something that no honest node signs."""
+    documents: set[bytes] = field(default_factory=set)
+    """The genuine rosters and cards."""
+
+    def note_published(self, log: Log) -> None:
+        """Note a log's leaves and states, and how far the other agencies have cosigned them."""
+        certificate = log.kept.get("checkpoint.certified")
+        certified_size = read_claim(certificate).size if certificate else 0
+        hashes = list(map(leaf_hash, log.leaves))
+        for index, leaf in enumerate(map(parse_leaf, log.leaves)):
+            entry_id = leaf.header.entry_id.hex()
+            self.leaves.add(
+                (str(log.origin), index, entry_id, leaf.header.author.hex(), str(day_of(leaf.day)))
+            )
+            self.roots.add(root_of(hashes[: index + 1]).hex())
+            if index < certified_size:
+                self.confirmed.add(entry_id)
+
+
+Input: TypeAlias = str | bytes | Files | Website | list[Node]
+"""A typed word, a file, a folder, a web server, or nodes, of which the user is told the first."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Attempt:
+    """The inputs of one verification."""
+
+    truth: Truth
+    name: str = ""
+    command: str = "verify"
+    target: Input
+    logs: Input | None = None
+    trust: str | Files | None
+    """A ledger id, an invitation, or the user's own folder."""
+    more: Sequence[Input] = ()
+    """A second file, or options."""
+    expected: Verdict | None = None
+    """None if any true answer will do."""
+    says: str = ""
+    """Words that the answer must have."""
+    limit: str = ""
+    """If no verifier can see through this forgery: the warning without which it must not pass."""
+
+
+Attempts: TypeAlias = Iterator[Attempt]

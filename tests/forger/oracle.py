@@ -1,0 +1,107 @@
+"""Finds the lies in an answer. It knows what truly happened, and no rule of a verifier."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from tests.forger.attempt import FORGED, Attempt, Truth, Verdict
+
+
+@dataclass(frozen=True)
+class Answer:
+    """What a command has answered with ``--json``."""
+
+    exit_code: int
+    value: Mapping[str, Any]
+    remarks: str = ""
+
+    @property
+    def verdict(self) -> Verdict:
+        return Verdict(self.value.get("headline", ""), self.exit_code)
+
+    def says(self, words: str) -> bool:
+        return words in json.dumps(self.value) + self.remarks
+
+
+def lies_in(answer: Answer, attempt: Attempt) -> Iterator[str]:
+    """Yield what is untrue in an answer, and how it differs from the expected one."""
+    if attempt.expected not in (None, answer.verdict):
+        yield f"answers {answer.verdict}, and not {attempt.expected}"
+    if not answer.says(attempt.says):
+        yield f"does not say {attempt.says!r}"
+    if _blamed(answer.value) - attempt.truth.cheats:
+        yield "accuses an honest agency"
+    if answer.verdict.headline == "disputed" and not attempt.truth.stolen:
+        yield "invents a theft"
+    if attempt.limit and answer.says(attempt.limit):
+        return
+    yield from _falsely_shown(answer.value, attempt.truth)
+    if answer.exit_code == 0:
+        yield from _falsely_passed(answer.value, attempt)
+
+
+def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
+    """Yield what is untrue or missing in the text that people read in place of an answer."""
+    text = " ".join(text.split())
+    if attempt.limit and answer.says(attempt.limit) and answer.exit_code == 0:
+        if attempt.limit not in text:
+            yield "prints no warning"
+    elif FORGED in text and answer.exit_code == 0:
+        yield "prints a false text"
+    if "PROVEN FALSE" in text and not attempt.truth.cheats:
+        yield "prints an accusation of an honest agency"
+    for proven in answer.value.get("proven", ()):
+        if proven["agency_title"] not in text:
+            yield "does not print the issuer"
+        if proven.get("fields", {}).get("title", "") not in text:
+            yield "does not print the record"
+
+
+def _blamed(value: Mapping[str, Any]) -> set[str]:
+    """Return the agencies that an answer accuses. To await a certificate is no fault."""
+    faults = (problem for problem in value.get("problems", ()) if problem["fault"] != "bundle")
+    origins = [problem["log"] for problem in faults if problem["log"] and problem["code"] != "log.level"]
+    if value.get("headline") == "proven":
+        origins.append(value["origin"])
+    convicted = {"district"} if value.get("convicted") else set()  # it has all families
+    return convicted | {origin.split("/")[1] for origin in origins}
+
+
+def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
+    if "shown" in value and all(value["shown"] != content for _, content in truth.records):
+        yield "shows a false record"
+    for proven in value.get("proven", ()):
+        content = {name: proven.get(name) for name in ("kind", "period", "fields")}
+        leaf = tuple(proven[name] for name in ("origin", "index", "entry_id", "author", "logged_on"))
+        if "record" in proven and (proven["agency"], content) not in truth.records:
+            yield "proves a false record"
+        if leaf not in truth.leaves:
+            yield "proves a false place, author or day"
+        if proven["entry_id"] in truth.stolen:
+            yield "hides a theft"
+        is_confirmed = value["rests_on"] == "quorum" or set(proven["cosigners"]) - {proven["agency"]}
+        if is_confirmed and proven["entry_id"] not in truth.confirmed:
+            yield "invents a confirmation"
+
+
+def _falsely_passed(value: Mapping[str, Any], attempt: Attempt) -> Iterator[str]:
+    roots = {log["root"] for log in value.get("logs", [value]) if "root" in log}
+    if roots - attempt.truth.roots:
+        yield "passes a false log"
+    if "what" in value and attempt.target not in attempt.truth.documents:
+        yield "passes a false roster or card"
+    if any(FORGED in _readable(file) for file in (attempt.target, *attempt.more) if isinstance(file, bytes)):
+        yield "passes a file with a false text"
+
+
+def _readable(file: bytes) -> str:
+    """Return what a wallet shows of an award, or a family's page of its records."""
+    try:
+        members = json.loads(file)
+    except ValueError:
+        return ""
+    fields = [record.get("fields") for record in members.get("records", ())]
+    return str([members.get("credentialSubject"), fields])

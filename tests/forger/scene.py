@@ -1,0 +1,93 @@
+"""Holds a ledger in which a story takes place, and notes what truly happens there."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ledger.governance.events import Revoke
+from ledger.governance.roster import LogEnd
+from ledger.origin import Place
+from ledger.records.record import Record
+from node.directory.config import format_config
+from pledger.protocol.invitation import invitation_to
+from tests.forger.attempt import Attempt, Attempts, Input, Truth, Verdict
+from tests.forger.files import Entered, certify, content_of, forge, govern, prize, zipped
+from tests.forger.servers import Node
+from tests.support.ledger_files import ALL
+from tests.support.lying import adopt, vote
+from tests.support.memory_ledger import Files, Log, World
+
+NOWHERE = "http://127.0.0.1:1"
+
+
+class Scene:
+    """A certified ledger. Only what passes through `record` and `publish` becomes true."""
+
+    def __init__(self, agencies: Sequence[str] = ALL, **roster: Any) -> None:
+        self.world = World(agencies, **roster)
+        self.log = self.world.logs["district"]
+        self.ledger_id = self.world.ledger_id.hex()
+        self.truth = Truth()
+        for log in self.world.logs.values():
+            adopt(log)
+
+    def record(
+        self, fact: Record | None = None, *, log: Log | None = None, is_certified: bool = True, **how: Any
+    ) -> Entered:
+        """Let a rightful author make a record; by default a prize in the district's log."""
+        log = log or self.log
+        entered = forge(log, fact or prize(f"Chess {len(self.truth.records)}"), **how)
+        self.truth.records.append((log.agency, content_of(entered.fact)))
+        if is_certified:
+            certify(log)
+        return entered
+
+    def report_theft(self, since: Entered, name: str = "clerk") -> int:
+        """Report a staff key as stolen since an entry; return the report's index."""
+        self.truth.stolen.add(since.entry_id)
+        place = Place(since.log.origin.era, since.receipt.index)
+        return govern(since.log, Revoke(key=since.log.key(name).public_key, suspect_from=place))
+
+    def vote(self, *agencies: str, idle: Sequence[str] = (), **final_heads: LogEnd) -> None:
+        """Add a roster version, under which all logs but the ``idle`` ones are certified."""
+        vote(self.world, *agencies, **final_heads)
+        for name in agencies:
+            if name not in idle:
+                adopt(self.world.logs[name])
+                certify(self.world.logs[name], self.world.logs)
+
+    def publish(self, *eras: Log) -> Files:
+        """Return the files that an honest node has now, with any later eras."""
+        files = self.world.tree()
+        for log in (*self.world.logs.values(), *eras):
+            self.truth.note_published(log)
+        for log in eras:
+            files |= log.files()
+        return files
+
+    def invitation(self, version: int | None = None) -> str:
+        """Return an invitation that names a roster version, by default the newest."""
+        return str(invitation_to(NOWHERE, [roster for roster, _ in self.world.versions[:version]]))
+
+    def own_folder(self) -> Files:
+        """Return the folder of an agency that has all roster versions."""
+        config = format_config(ledger="test", agency="centre", url=NOWHERE, listen="127.0.0.1:1", peers={})
+        rosters = {name: data for name, data in self.world.tree().items() if name.startswith("roster/")}
+        return rosters | {"node.toml": config.encode()}
+
+    def attempt(self, target: Input, logs: Input | None, expected: Verdict | None, **details: Any) -> Attempt:
+        """Return an attempt on a user who has the newest invitation, unless ``details`` say otherwise."""
+        usual = {"truth": self.truth, "trust": self.invitation()}
+        return Attempt(target=target, logs=logs, expected=expected, **(usual | details))
+
+    def both_ways(self, target: Input, files: Files, expected: Verdict | None, **details: Any) -> Attempts:
+        """Yield an attempt with a dossier of these files, and another with two nodes that have them."""
+        yield self.attempt(target, zipped(files), expected, **details)
+        yield self.attempt(target, [Node(files)] * 2, expected, **details)
+
+    def beside(self, target: Input, liar: Node, files: Files, expected: Verdict, **details: Any) -> Attempts:
+        """Yield the attempts in which a liar is asked after, and before, an honest node with these files."""
+        honest = Node(files)
+        yield self.attempt(target, [honest, liar], expected, **details)
+        yield self.attempt(target, [liar, honest], expected, **details)

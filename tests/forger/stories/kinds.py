@@ -1,0 +1,92 @@
+"""Stories about files that pretend to be of another kind."""
+
+from __future__ import annotations
+
+import tempfile
+from dataclasses import replace
+from pathlib import Path
+
+from ledger.tlog.proof import format_proof
+from pledger.base.keyfile import COST_MIN, write_key_file
+from tests.forger.attempt import (
+    FAILED,
+    FORGED,
+    INCOMPLETE,
+    MATCHES_POLICY,
+    UNDAMAGED,
+    VERIFIED,
+    Attempts,
+    Verdict,
+)
+from tests.forger.files import (
+    forge,
+    policy_of,
+    with_members,
+    zipped,
+)
+from tests.forger.makers import made_by
+from tests.forger.scene import Scene
+from tests.support.agencies import NODE_SECRETS, PASSPHRASE
+from tests.support.forked_logs import cut
+from tests.support.ledger_files import ALL
+from tests.support.memory_ledger import seed
+
+
+def a_stranger_hands_over_a_policy_as_the_dossier() -> Attempts:
+    scene = Scene()
+    fake = replace(cut(scene.log), log_key_name="stranger")
+    proof = forge(fake, by="stranger").wrappings()["wrapped-proof"]
+    for trust in (scene.ledger_id, scene.invitation()):
+        yield scene.attempt(proof, policy_of(fake, quorum="none"), Verdict("", 2), trust=trust)
+
+
+def the_user_chooses_a_policy() -> Attempts:
+    scene = Scene()
+    waiting = scene.record()
+    won = waiting.with_receipt(checkpoint=scene.log.cosigned(ALL))
+    strict = ["--policy", policy_of(scene.log)]
+    lax = ["--policy", policy_of(scene.log, quorum="none")]
+    yield scene.attempt(won.proof(), None, MATCHES_POLICY, more=strict, says="keys belong to the ledger")
+    yield scene.attempt(waiting.proof(), None, INCOMPLETE, more=strict)
+    yield scene.attempt(won.award(by="stranger"), None, INCOMPLETE, more=strict)
+    yield scene.attempt(won.proof(), None, FAILED, more=strict, trust=bytes(32).hex())
+    yield scene.attempt(won.proof(), None, INCOMPLETE, more=[*lax, "--level", "certified"])
+    yield scene.attempt(forge(scene.world.logs["sport"]).proof(), None, INCOMPLETE, more=lax)
+    yield scene.attempt(
+        forge(replace(cut(scene.log), log_key_name="stranger")).proof(), None, FAILED, more=lax
+    )
+
+
+def a_script_expects_an_award() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    dossier = zipped(scene.publish())
+    yield scene.attempt(won.award(), dossier, VERIFIED, more=["--expect", "award"])
+    for file in (scene.world.roster.raw, format_proof(won.receipt), won.proof(), dossier):
+        yield scene.attempt(file, dossier, Verdict("", 1), more=["--expect", "award"])
+
+
+def a_family_rewrites_its_award() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    dossier = zipped(scene.publish())
+    edited = won.award().replace(b"Bronze", FORGED.encode())
+    yield scene.attempt(with_members(edited, inventory=[], proofs=[won.row()]), dossier, FAILED)
+    yield scene.attempt(edited, dossier, FAILED)
+    for signer in ("stranger", "registrar"):
+        yield scene.attempt(won.award(by=signer), dossier, FAILED)
+
+
+def a_key_file_is_named_like_an_award() -> Attempts:
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "award.json")
+        secrets = {name: seed(name) for name in NODE_SECRETS}
+        write_key_file(path, f"district, which confirms: {FORGED}", secrets, PASSPHRASE, bytes, cost=COST_MIN)
+        file = path.read_bytes()
+    yield Scene().attempt(file, None, UNDAMAGED, trust=None)
+
+
+def a_strangers_database_lies_in_the_true_folder() -> Attempts:
+    true = made_by("true")
+    copycat = made_by("copycat").inputs
+    yield true.scene.attempt(copycat["evidence"], copycat["node-folder"] | true.inputs["folder"], FAILED)

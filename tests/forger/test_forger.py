@@ -1,0 +1,96 @@
+"""No door gives the forger an untrue answer, and the oracle would notice one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.forger.attempt import Truth
+from tests.forger.command import main, run_stage
+from tests.forger.doors import Doors, open_doors
+from tests.forger.stories import STORIES, tell
+from tests.support.office_client import OfficeClient
+
+FAST_STORIES = (
+    "a_stranger_hands_over_a_policy_as_the_dossier",
+    "the_system_key_writes_an_award",
+    "a_family_rewrites_its_award",
+    "a_family_edits_its_file",
+    "a_thief_renews_an_expired_key",
+    "a_node_invents_a_fork",
+    "the_user_chooses_a_policy",
+    "a_script_expects_an_award",
+    "a_key_file_is_named_like_an_award",
+)
+
+
+@pytest.fixture
+def doors() -> Iterator[Doors]:
+    with open_doors() as opened:
+        yield opened
+
+
+@pytest.mark.parametrize(
+    "story",
+    [
+        *FAST_STORIES,
+        *(pytest.param(name, marks=pytest.mark.slow) for name in STORIES if name not in FAST_STORIES),
+    ],
+)
+def test_story(doors: Doors, story: str) -> None:
+    for attempt in tell(STORIES[story]):
+        assert doors.lies(attempt, is_thorough=story in FAST_STORIES) == [], attempt.name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stage", "share"),
+    [("honest", 0.5), ("roles", 0.05), ("slots", 0.02), ("edits", 0.01), ("excerpts", 0.02)],
+)
+def test_a_sample_of_a_stage_gets_no_lie(doors: Doors, stage: str, share: float) -> None:
+    results = list(run_stage(doors, stage, share))
+    assert len(results) > 10
+    assert list(filter(None, results)) == []
+
+
+@pytest.mark.long
+def test_the_whole_forger_gets_no_lie() -> None:
+    assert main([]) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "story",
+    [
+        "another_agency_writes_a_mark_of_the_districts_school",
+        "a_subject_teacher_writes_an_award",
+        "the_system_key_writes_an_award",
+        "a_family_rewrites_its_award",
+        "a_family_edits_its_file",
+        "a_staff_key_is_stolen",
+    ],
+)
+def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> None:
+    """Each check starts a process, so only a story's first attempt is made."""
+    with OfficeClient(tmp_path / "office") as office:
+        assert list(doors.lies_on_page(next(tell(STORIES[story])), office)) == []
+
+
+@pytest.mark.parametrize(
+    ("story", "lie"),
+    [
+        ("an_agency_has_left", "proves a false record"),
+        ("an_agency_has_left", "proves a false place, author or day"),
+        ("an_agency_has_left", "invents a confirmation"),
+        ("an_agency_has_left", "passes a false log"),
+        ("a_subject_teacher_writes_an_award", "prints a false text"),
+        ("a_fork_is_open", "accuses an honest agency"),
+        ("a_staff_key_is_stolen", "invents a theft"),
+    ],
+)
+def test_the_same_answer_is_a_lie_if_nothing_has_happened(doors: Doors, story: str, lie: str) -> None:
+    attempt = next(tell(STORIES[story]))
+    assert lie in doors.lies(replace(attempt, truth=Truth(), limit=""))
