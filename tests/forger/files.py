@@ -145,6 +145,13 @@ def with_members(file: bytes, **members: object) -> bytes:
     return as_json(json.loads(file) | members)
 
 
+def with_signatures_of(checkpoint: bytes, other: bytes) -> bytes:
+    """Return a checkpoint's text above the signatures of another."""
+    return note.format_note(
+        note.parse_note(checkpoint).text, list(map(note.format_line, note.parse_note(other).lines))
+    )
+
+
 def policy_of(log: Log, quorum: str = "sport") -> bytes:
     """Return a tlog-policy with a log's key, and sport's witness key."""
     log_key = note.verifier_of(str(log.origin), log.key(log.log_key_name).public_key)

@@ -23,6 +23,7 @@ from tests.forger.files import (
     certify,
     forge,
     govern,
+    with_signatures_of,
     zipped,
 )
 from tests.forger.scene import Scene
@@ -82,7 +83,7 @@ def a_node_invents_a_fork() -> Attempts:
         liar(world, true, unexplained=[world.logs["sport"].checkpoint()]),
         liar(world, true, branch_of(fakes[0])),
         liar(world, with_fields(true, roots=false_roots)),
-        liar(world, with_fields(true, roots=[]), shorter),
+        liar(world, with_fields(true, roots=[], certificates=[]), shorter),
     ):
         yield scene.attempt(won.proof(), [node, honest], VERIFIED)
 
@@ -91,11 +92,14 @@ def records_outlast_two_repairs() -> Attempts:
     scene = Scene()
     kept = scene.record()
     moved, branch = _fork(scene)
-    branch["log/district/1/evidence/0"] = evidence_of(scene.log, moved.log)
+    evidence = evidence_of(scene.log, moved.log)
+    branch["log/district/1/evidence/0"] = evidence
     second = _repair(scene.log, moved.log)
     yield from scene.both_ways(kept.proof(), scene.publish(replace(second, kept={})) | branch, FORKED)
     files = scene.publish(second, _repair(second, scene.log, era=3)) | branch
     yield from scene.beside(kept.proof(), Node(scene.publish() | branch), files, VERIFIED)
+    unforgiving = liar(scene.world, branch_of(scene.log), branch_of(second), evidence=[evidence])
+    yield scene.attempt(kept.proof(), [unforgiving], VERIFIED)
     yield from scene.both_ways(kept.proof(), files, VERIFIED)
     yield from scene.both_ways(moved.proof(), files, VERIFIED, says="which a repair has replaced")
 
@@ -125,6 +129,35 @@ def a_node_hangs_a_repair_on_another_history() -> Attempts:
     scene.record()
     node = liar(scene.world, branch_of(fake), branch_of(_repair(scene.log)))
     yield scene.attempt(invented.proof(), [node], INCOMPLETE)
+
+
+def a_repaired_log_uses_a_grant_of_the_closed_branch() -> Attempts:
+    scene = Scene()
+    closed = cut(scene.log)
+    govern(closed, closed.grant("thief"), by="registrar")
+    scene.record()
+    second = _repair(scene.log)
+    invented = forge(second, by="thief")
+    node = liar(scene.world, *map(branch_of, (closed, scene.log, second)))
+    yield scene.attempt(invented.proof(), [node], INCOMPLETE, more=["--level", "leaf"])
+
+
+def a_repair_drops_a_certified_branch() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    aside, _ = _fork(scene)
+    certify(aside.log)
+    telling = liar(scene.world, branch_of(scene.log), branch_of(aside.log))
+    yield from scene.beside(won.proof(), telling, scene.publish(_repair(scene.log)), FORKED)
+
+
+def a_moved_entry_gets_a_false_receipt() -> Attempts:
+    scene = Scene()
+    moved, branch = _fork(scene)
+    dossier = zipped(scene.publish(_repair(scene.log, moved.log)) | branch)
+    true = moved.receipt.checkpoint
+    for checkpoint in (with_signatures_of(true, scene.log.checkpoint()), true.replace(b"test/", b"other/")):
+        yield scene.attempt(moved.with_receipt(checkpoint=checkpoint).proof(), dossier, FAILED)
 
 
 def a_record_is_moved_from_a_rival_opening() -> Attempts:
@@ -199,3 +232,14 @@ def a_lone_agency_votes_on_its_own_log() -> Attempts:
     won = scene.record(is_certified=False)
     files = scene.publish(_with_new_root(scene.log))
     yield from scene.both_ways(won.proof(), files, INCOMPLETE, more=["--level", "certified"])
+
+
+def a_node_lends_a_void_eras_certificate_to_the_true_era() -> Attempts:
+    scene = Scene()
+    void = reopened([scene.log])
+    forge(void)
+    certify(void)
+    second = _with_new_root(scene.log)
+    waiting = scene.record(log=second, is_certified=False)
+    node = liar(scene.world, *map(branch_of, (scene.log, void, second)))
+    yield scene.attempt(waiting.proof(), [node], INCOMPLETE)

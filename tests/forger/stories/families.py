@@ -9,16 +9,21 @@ from tests.forger.attempt import (
     INCOMPLETE,
     VERIFIED,
     Attempts,
+    Verdict,
 )
 from tests.forger.files import (
     attendance,
+    certify,
     erasure,
+    forge,
     govern,
     saved,
     with_members,
     zipped,
 )
 from tests.forger.scene import Scene
+from tests.forger.servers import branch_of, liar
+from tests.support.forked_logs import cut, reopened
 from tests.support.memory_ledger import HOUR, record
 
 
@@ -86,7 +91,10 @@ def a_family_edits_its_file() -> Attempts:
     edited = true.replace(b"Bronze", FORGED.encode())
     name = won.fact.hash.hex().encode()
     yield scene.attempt(edited.replace(name, name.upper()), dossier, INCOMPLETE)
+    unknown = {"record": "", "kind": "diploma", "period": "", "fields": {"title": FORGED}}
+    yield scene.attempt(with_members(true, records=[unknown]), dossier, INCOMPLETE)
     yield scene.attempt(edited, dossier, FAILED)
+    yield scene.attempt(true, dossier, Verdict("", 2), more=[saved(scene.log, [of_friend])])
     yield scene.attempt(edited.replace(b'"record"', b'"id"'), dossier, FAILED)
     yield scene.attempt(with_members(true, records=[], proofs=[won.row()]), dossier, FAILED, more=[true])
     yield scene.attempt(true, dossier, FAILED, more=[won.proof()])
@@ -111,3 +119,23 @@ def somebody_else_signs_an_inventory() -> Attempts:
         (saved(log, [won], by="system 2", head=(log.state.size, bytes(32))), INCOMPLETE),
     ):
         yield scene.attempt(file, dossier, expected, more=[omitted])
+
+
+def a_thief_signs_an_inventory_after_a_repair() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    omitted = scene.record(record()).proof(for_family=True)
+    second = reopened([scene.log])
+    certify(second)
+    scene.publish(second)
+    fake = cut(scene.log)
+    forge(fake, by="system")
+    node = liar(scene.world, branch_of(fake), branch_of(second))
+    yield scene.attempt(saved(fake, [won]), [node], INCOMPLETE, more=[omitted])
+
+
+def an_inventory_lists_an_unlogged_record() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    longer = saved(scene.log, [won, forge(cut(scene.log))])
+    yield scene.attempt(longer, zipped(scene.publish()), INCOMPLETE, more=[saved(scene.log, [won])])

@@ -30,6 +30,7 @@ from tests.support.agencies import NODE_SECRETS, PASSPHRASE
 from tests.support.forked_logs import cut
 from tests.support.ledger_files import ALL
 from tests.support.memory_ledger import seed
+from tests.support.record_proofs import receipt
 
 
 def a_stranger_hands_over_a_policy_as_the_dossier() -> Attempts:
@@ -90,3 +91,12 @@ def a_strangers_database_lies_in_the_true_folder() -> Attempts:
     true = made_by("true")
     copycat = made_by("copycat").inputs
     yield true.scene.attempt(copycat["evidence"], copycat["node-folder"] | true.inputs["folder"], FAILED)
+
+
+def a_receipt_claims_a_later_format() -> Attempts:
+    scene = Scene()
+    dossier = zipped(scene.publish())
+    scene.log.append(b"\x91\x02")  # a list with the version 2
+    later = receipt(scene.log, len(scene.log.leaves) - 1)
+    yield scene.attempt(format_proof(later), dossier, INCOMPLETE)
+    yield scene.attempt(format_proof(replace(later, index=0)), dossier, FAILED)

@@ -26,6 +26,7 @@ from tests.forger.files import (
     forge,
     govern,
     prize,
+    with_signatures_of,
     zipped,
 )
 from tests.forger.scene import Scene
@@ -70,7 +71,8 @@ def a_stranger_opens_a_log_in_the_districts_name() -> Attempts:
     govern(fake, fake.grant(), by="registrar")
     forge(fake, record())
     invented = forge(fake)
-    yield scene.attempt(invented.proof(), zipped(scene.publish()), FAILED)
+    for files in (scene.publish(), tree(fake)):
+        yield scene.attempt(invented.proof(), zipped(files), FAILED)
     yield scene.attempt(invented.proof(), [liar(scene.world, branch_of(fake))], INCOMPLETE)
 
 
@@ -169,9 +171,7 @@ def a_true_entry_gets_a_false_receipt() -> Attempts:
     won = scene.record()
     dossier = zipped(scene.publish())
     by_stranger = replace(scene.log, log_key_name="stranger").checkpoint()
-    text, _, _ = by_stranger.partition(b"\n\n")
-    _, _, old_signature = aside.checkpoint().partition(b"\n\n")
-    for checkpoint in (by_stranger, text + b"\n\n" + old_signature):
+    for checkpoint in (by_stranger, with_signatures_of(by_stranger, aside.checkpoint())):
         yield scene.attempt(won.with_receipt(checkpoint=checkpoint).proof(), dossier, FAILED)
     yield scene.attempt(won.with_receipt(index=1).proof(), dossier, FAILED)
     yield scene.attempt(replace(won, fact=prize(FORGED)).proof(), dossier, FAILED)
@@ -203,3 +203,12 @@ def the_witnesses_have_changed_their_keys() -> Attempts:
     yield scene.attempt(invented.proof(), zipped(tree(fake)), VERIFIED, limit=ONE_COPY)
     yield scene.attempt(invented.proof(), [Node(tree(fake))], VERIFIED, limit=ONE_NODE)
     yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), FORKED)
+
+
+def a_log_repeats_an_entry_on_a_later_day() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    forge(scene.log, won.fact, days_later=1)
+    scene.publish()
+    node = liar(scene.world, branch_of(scene.log))
+    yield scene.attempt(won.proof(), [node], VERIFIED, says="logged on 2026-09-04")

@@ -24,7 +24,7 @@ from tests.forger.files import (
 from tests.forger.makers import made_by
 from tests.forger.scene import Scene
 from tests.forger.servers import Node, branch_of, liar
-from tests.support.forked_logs import cut
+from tests.support.forked_logs import cut, replace_root
 from tests.support.ledger_files import ALL, tree
 
 SEVEN = ("district", "centre", "sport", "north", "south", "east", "west")
@@ -77,6 +77,25 @@ def one_of_two_founders_has_left() -> Attempts:
     yield scene.attempt(old, None, INCOMPLETE, trust=scene.own_folder())
 
 
+def most_founders_have_left_or_changed_their_root_keys() -> Attempts:
+    scene = Scene()
+    logs = scene.world.logs
+    won = scene.record()
+    scene.vote("district", "centre", "north", "south", idle=["district"], sport=logs["sport"].end())
+    yield scene.attempt(won.proof(), zipped(scene.publish()), VERIFIED)
+    del scene.world.root_names["sport"]
+    replace_root(logs["centre"], logs["centre"].end().head, next_era=2)
+    yield scene.attempt(won.proof(), zipped(scene.publish()), INCOMPLETE, says="get a newer copy")
+
+
+def a_final_head_outlasts_its_roster() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    scene.vote("centre", "sport", district=scene.log.end())
+    scene.vote(*SEVEN[1:], "club")
+    yield from scene.both_ways(won.proof(), scene.publish(), VERIFIED)
+
+
 def the_founder_admits_puppets_in_a_rival_roster() -> Attempts:
     scene = made_by("true").scene
     rival = made_by("founder").inputs
@@ -101,6 +120,7 @@ def the_founder_shows_only_the_first_roster() -> Attempts:
 
 
 def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
+    """A known limit: until a repair replaces the log's key, such a report is taken for the agency's."""
     scene = Scene(["district"])
     won = scene.record()
     fake = cut(scene.log)
@@ -109,9 +129,7 @@ def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
     certify(scene.log)
     govern(fake, Revoke(key=fake.key("clerk").public_key, suspect_from=Place(1, 0)), by="registrar")
     scene.truth.cheats.add("district")
-    scene.truth.stolen.add(
-        won.entry_id
-    )  # the log's key has signed the report, and no repair has replaced that key
+    scene.truth.stolen.add(won.entry_id)
     yield from scene.beside(won.proof(), Node(tree(fake)), scene.publish(), DISPUTED)
 
 
