@@ -173,7 +173,7 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
     if len(files) > 1 and len(proven) < len(files) and not problems:
         text = Sentence("the files cannot be compared, because the log does not confirm the node's inventory")
         problems.append(file_problem("log.missing", text))
-    is_whole = any(file.saved.is_whole for file in proven.values())
+    is_whole = {file.saved.is_whole for file in proven.values() if file.saved.inventory} == {True}
     return replace(
         report,
         problems=tuple(problems),
@@ -239,34 +239,30 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         silent=answers.silent,
         titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
     )
+    views = [one.view for one in proven] or answers.views
+    if views:
+        report = _with_log(report, max(views, key=lambda view: view.confirmed_end))
     return _with_proven(report, proven) if proven else report
 
 
 def _with_proven(report: FileReport, proven: Sequence[ProvenRecord]) -> FileReport:
-    view = proven[0].view
     held = sum(one.record is not None for one in proven)
     withheld = sum(one.logged.leaf.header.records_count for one in proven if one.record is None)
-    lost = view.standing.voted_away
     return replace(
         report,
         proven=proven,
-        logs=(_log_line(view),),
         entries=len({one.logged.place for one in proven}),
         records=held + withheld,
         bodies=count_bodies(held=held, withheld=withheld),
         rests_on="quorum" if all(one.confirmation for one in proven) else "owner",
-        repairs=tuple(view.repairs()),
-        voted_away=tuple(
-            VotedAway(origin=str(view.origin(one.era)), size=one.size, root=one.root) for one in lost
-        ),
     )
 
 
-def _log_line(view: LogView) -> LogReport:
+def _with_log(report: FileReport, view: LogView) -> FileReport:
     end = view.standing.end
     origin = view.origin(end.era)
     certified_size = view.confirmed_end.index if view.confirmed_end.era == end.era else 0
-    return LogReport(
+    line = LogReport(
         origin=str(origin),
         agency=origin.agency,
         era=end.era,
@@ -274,6 +270,11 @@ def _log_line(view: LogView) -> LogReport:
         root=end.root,
         certified_size=certified_size,
     )
+    lost = (
+        VotedAway(origin=str(view.origin(head.era)), size=head.size, root=head.root)
+        for head in view.standing.voted_away
+    )
+    return replace(report, logs=(line,), repairs=tuple(view.repairs()), voted_away=tuple(lost))
 
 
 def _unproven_texts(files: Iterable[SavedRecords], answers: Answers) -> Iterator[LogProblem]:

@@ -54,7 +54,7 @@ def step_hashes() -> dict[str, list[str]]:
 def public_names() -> Iterator[str]:
     """Yield a line for each command, option, exit code, rule, route, and name of the Python API."""
     yield from _command_names("pledger", program)
-    codes = ("DONE", "FAILED", "USAGE", "INCOMPLETE", "REFUSED", "UNREACHABLE", "NO_SOURCE")
+    codes = ("DONE", "FAILED", "USAGE", "INCOMPLETE", "REFUSED", "UNREACHABLE", "NO_SOURCE", "CONTESTED")
     yield from (f"exit {name} {getattr(output, name)}" for name in codes)
     yield from (f"rule {name}" for name in RULES)
     paths = (operation.path for operation in OPERATIONS)

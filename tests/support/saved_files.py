@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+from ledger.errors import VerificationError
 from ledger.proofs.inventory import Conviction, SavedRecords, parse_saved
 from tests.simulator.rereading import Tree
 from tests.support.family_slips import in_json
@@ -19,7 +20,7 @@ def save(parent: Parent) -> bytes:
 
 
 def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
-    """Return the convictions that the files prove, given the node's log."""
+    """Return the convictions that the files prove, given the node's log; raise for any other problem."""
     school.node.replicas.publish()
     parsed = {
         str(at): file if isinstance(file, SavedRecords) else parse_saved(file)
@@ -27,5 +28,6 @@ def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
     }
     source = Tree(school.node.replicas.published.read)
     report = verify_saved(parsed, source, school.agency.world.ledger_id)
-    assert report.convicted or not report.problems, report.problems
+    if report.problems and not report.convicted:
+        raise VerificationError("; ".join(map(str, report.problems)))
     return list(report.convicted)

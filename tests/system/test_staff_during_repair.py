@@ -128,7 +128,7 @@ def test_an_entry_reads_forked_until_the_repair_and_then_verifies_at_its_new_pla
     clerk = clerk_in(town)
     colleague = Clerk(town.district, "colleague", town.folder / "colleague")
     for author, entry in ((clerk, held), (colleague, lone)):
-        assert author.type("verify", entry, "--level", "leaf", code=3).stdout.startswith("FORKED: ")
+        assert author.type("verify", entry, "--level", "leaf", code=8).stdout.startswith("FORKED: ")
     open_era(town)
     assert clerk.ask("verify", held)["logged"]["origin"] == "test/district/1"
     assert f"of {SECOND}, cosigned by " in colleague.type("verify", lone).stdout

@@ -113,7 +113,7 @@ def render_report(
         file_hash=hash_file(Path(place)).hex() if is_file(Path(place)) else "",
         report=report,
         findings=findings,
-        verdict=report.headline,
+        verdict=findings.headline,
         self_signed=say(SELF_SIGNED),
         meaning=[*meaning_of(report, findings), *ledger_meaning(report)],
         consequences=consequences_text(findings),

@@ -12,7 +12,7 @@ from ledger.proofs.judge import ProvenRecord
 from ledger.proofs.verdict import FileReport
 from ledger.sentence import Sentence
 from ledger.verify.report import DISPUTED, InputKind
-from pledger.i18n import say, translated
+from pledger.i18n import say, say_word, translated
 from pledger.spoken import spoken, value_text
 
 NAMES_SHOWN = 5
@@ -53,7 +53,7 @@ def subject_of(report: FileReport, name: str) -> str:
 def record_facts(report: FileReport) -> list[tuple[str, str]]:
     """Return a label and a text for each proven record; for a receipt or an id, the entry's place."""
     if report.is_by_policy:
-        return [(say("record"), _record_text(report.shown))] if report.shown else []
+        return [(_label("record"), _record_text(report.shown))] if report.shown else []
     replaced = {
         report.owners[one.record.record_hash].supersedes
         for one in report.proven
@@ -69,9 +69,9 @@ def record_facts(report: FileReport) -> list[tuple[str, str]]:
                 index=proven.logged.place.index,
                 origin=proven.origin,
             )
-            facts.append((say("entry"), text))
+            facts.append((_label("entry"), text))
         else:
-            label = say("replaced") if proven.record.record_hash in replaced else say("record")
+            label = _label("replaced") if proven.record.record_hash in replaced else _label("record")
             facts.append((label, _record_text(proven.record.content)))
     return facts
 
@@ -80,20 +80,20 @@ def source_facts(report: FileReport) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for the author, the cosigners and the informants."""
     if not report.proven:
         if report.informants:
-            yield say("source"), ", ".join(_name_of(report, one) for one in report.informants)
+            yield _label("source"), ", ".join(_name_of(report, one) for one in report.informants)
         return
     newest = max(report.proven, key=lambda proven: proven.logged.place)
     if report.input_kind != "saved":
         author = newest.logged.author
         yield (
-            say("signed"),
+            _label("signed"),
             say(_KEYS[author.key_role], key=author.key.hex()[:16], day=day_of(newest.logged.leaf.day)),
         )
     elif report.problems:
-        yield say("issuer"), report.titles[newest.origin.agency]
-    yield say("confirmed"), _confirmed_text(report, newest)
+        yield _label("issuer"), report.titles[newest.origin.agency]
+    yield _label("confirmed"), _confirmed_text(report, newest)
     if not report.problems:
-        yield say("since"), since_text(report)
+        yield _label("since"), since_text(report)
 
 
 def since_text(report: FileReport) -> str:
@@ -111,6 +111,10 @@ def aligned(facts: Sequence[tuple[str, str]]) -> list[str]:
     """Return a line for each label and text."""
     width = max((len(label) for label, _ in facts), default=0)
     return [f"{label:{width}}  {text}" for label, text in facts]
+
+
+def _label(word: str) -> str:
+    return say_word("fact", word)
 
 
 def _name_of(report: FileReport, informant: Informant) -> str:

@@ -16,7 +16,6 @@ from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
-from ledger.records.credential import parse_award
 from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.policy import parse_policy
@@ -29,7 +28,7 @@ from tests.support import forked_logs
 from tests.support.ledger_files import certified, codes, tree
 from tests.support.ledger_files import pinned as pinned_branches
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
-from tests.support.record_proofs import RECORDS, award_file, receipt, shown, verify_proof
+from tests.support.record_proofs import RECORDS, receipt, shown, verify_proof
 
 
 @pytest.fixture(scope="module")
@@ -93,13 +92,15 @@ def test_a_proof_that_fails_shows_no_record(world: World) -> None:
 
 
 def test_fields_with_bytes_can_be_printed_as_json() -> None:
-    """No record schema has such a field, but an outsider cannot rely on that."""
+    """No record schema has such a field, but a policy knows no schema."""
     odd = record(value=b"\x01", scale=[{"of": b"\x02"}])
     world = World()
     log = world.logs["district"]
     log.take(log.leaf(log.private([odd])))
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(odd,)).hashes
-    value = judge(world, make_record_proof(receipt(log, 2), odd, hashes)).value()
+    proof = make_record_proof(receipt(log, 2), odd, hashes)
+    assert codes(judge(world, proof)) == ["record.proof"]
+    value = verify_with_key(proof, world.ledger_id, policy(world, log.key("log").public_key)).value()
     fields = json.loads(json.dumps(value))["shown"]["fields"]
     assert (fields["value"], fields["scale"]) == ("01", [{"of": "02"}])
 
@@ -147,7 +148,7 @@ def test_a_log_that_has_another_leaf_there_convicts(world: World) -> None:
     twin = World()
     log = twin.logs["district"]
     log.take(log.leaf(log.private([record("notice"), record("enrolment"), record(value="4")], number=7)))
-    assert codes(judge(twin, shown(world.logs["district"]))) == ["record.proof", "checkpoint.root"]
+    assert codes(judge(twin, shown(world.logs["district"]))) == ["log.forked"]
 
 
 def test_a_log_that_ends_before_the_entry_cannot_say_who_wrote_it(world: World) -> None:
@@ -226,7 +227,7 @@ def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
         log = twin.logs["district"]
         log.take(log.leaf(log.private(RECORDS)))
         log.take(log.leaf(log.private([record("notice", pseudonym=f"other {number}")], number=9)))
-    assert codes(judge(twins[1], shown(twins[0].logs["district"]))) == ["checkpoint.root"]
+    assert codes(judge(twins[1], shown(twins[0].logs["district"]))) == ["log.forked"]
 
 
 # Certified receipts
@@ -297,7 +298,7 @@ def test_a_cosigned_second_history_is_convicted_and_certifies_nothing() -> None:
     log, twin = pinned(), pinned()
     twin.take(twin.leaf(twin.private([record("enrolment")], number=1)))
     log.take(log.leaf(log.private([record("enrolment")], number=2)))
-    assert at_level(log, certified_receipt(twin, AGENCIES)) == ("failed", 0, ["log.level", "checkpoint.root"])
+    assert at_level(log, certified_receipt(twin, AGENCIES)) == ("incomplete", 0, ["log.level", "log.forked"])
 
 
 def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> None:
@@ -333,14 +334,14 @@ def test_under_a_policy_its_quorum_certifies() -> None:
     none = "\n".join([*lines, "quorum none"])
     whole, part = certified_receipt(log, AGENCIES), certified_receipt(log, AGENCIES[:2])
     for proof, text, level, outcome in (
-        (whole, quorum, "certified", ("verified", 4)),
-        (whole, quorum, "leaf", ("verified", 4)),
-        (part, quorum, "leaf", ("incomplete", 0)),
-        (whole, none, "certified", ("incomplete", 0)),
-        (whole, none, "leaf", ("verified", 0)),
+        (whole, quorum, "certified", "matches-policy"),
+        (whole, quorum, "leaf", "matches-policy"),
+        (part, quorum, "leaf", "incomplete"),
+        (whole, none, "certified", "incomplete"),
+        (whole, none, "leaf", "matches-policy"),
     ):
         report = verify_with_key(proof, log.world.ledger_id, text, level)  # type: ignore[arg-type]
-        assert (report.verdict, report.logs[0].certified_size) == outcome
+        assert report.headline == outcome
 
 
 def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
@@ -354,23 +355,25 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     path = tmp_path / "mark.tlog-proof"
     path.write_bytes(make_record_proof(receipt(log, 2), mark, hashes))
     typed = ["verify", str(path), "--level", "leaf", "--log-keys", str(tmp_path / "keys.zip"), "--ledger"]
+    false = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
+    assert false.exit_code == 1 and "VERIFIED" not in false.stdout
+    (tmp_path / "policy").write_text(policy(world, log.key("log").public_key))
+    typed = ["verify", str(path), "--policy", str(tmp_path / "policy"), "--ledger"]
     screen = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
     assert screen.exit_code == 0
-    lines = [line.split() for line in screen.stdout.splitlines()]
-    assert ["kind", "subject_result"] in lines and ["subject_title", "math"] in lines
-    assert [line[1] for line in lines if line[0] == "VERIFIED:"] == [str(path)]
+    assert [line.split()[0] for line in screen.stdout.splitlines()] == ["MATCHES-POLICY:", "record", "Not"]
     value = json.loads(CliRunner().invoke(pledger, [*typed, world.ledger_id.hex(), "--json"]).stdout)
     assert value["shown"]["fields"] == mark.fields
     false = CliRunner().invoke(pledger, [*typed, "00" * 32])
-    assert false.exit_code == 1 and "subject_result" not in false.stdout
+    assert false.exit_code == 1 and "math" not in false.stdout
 
 
-def test_keys_that_are_neither_dossier_nor_policy_are_refused(world: World, tmp_path: Path) -> None:
+def test_keys_that_are_no_dossier_are_refused(world: World, tmp_path: Path) -> None:
     (tmp_path / "a.tlog-proof").write_bytes(shown(world.logs["district"]))
     (tmp_path / "keys").write_bytes(b"\xff\xfe\x00")
     typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--log-keys"]
     done = CliRunner().invoke(pledger, [*typed, str(tmp_path / "keys")])
-    assert done.exit_code == 2 and "policy line 1" in done.stderr
+    assert done.exit_code == 2 and "not a ZIP" in done.stderr
 
 
 def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) -> None:
@@ -390,16 +393,15 @@ def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) 
 
 def test_a_proof_from_an_agency_outside_the_roster_is_not_verified(world: World) -> None:
     [problem] = judge(world, format_proof(receipt(World(["museum"]).logs["museum"], 1))).problems
-    assert problem.code == "log.missing"
-    assert "no roster version has the log test/museum/1" in problem.text
+    assert problem.code == "record.proof"
+    assert "another ledger" in problem.text
 
 
 def test_a_log_without_a_valid_opening_has_no_key_for_a_proof(world: World) -> None:
     twin = World(opened=False)
     twin.logs["district"].append(b"noise")
     report = judge(twin, shown(world.logs["district"]))
-    assert set(codes(report)) == {"leaf.form", "checkpoint.signature", "log.missing"}
-    assert "test/district/1 has no valid first entry" in [problem.text for problem in report.problems]
+    assert set(codes(report)) == {"leaf.form", "checkpoint.signature"}
 
 
 def test_a_policy_gives_a_verdict_on_a_file_that_is_no_proof(world: World) -> None:
@@ -417,11 +419,10 @@ def test_a_log_cannot_give_a_receipt_for_the_entry_of_another_agency() -> None:
     assert "signed for sport, but is in the log test/district/1" in problem.text
 
 
-def test_an_award_is_neither_accepted_nor_blamed_by_a_log_with_a_false_checkpoint(world: World) -> None:
+def test_a_proof_is_neither_accepted_nor_blamed_by_a_log_with_a_false_checkpoint(world: World) -> None:
     log = world.logs["district"]
-    proof, award = parse_award(award_file(shown(log)))
     files = world.tree() | dataclasses.replace(log, log_key_name="stranger").files()
-    report = verify_proof(proof, MemorySource(files), world.ledger_id, award=award)
+    report = verify_proof(shown(log), MemorySource(files), world.ledger_id)
     assert (report.verdict, codes(report)) == ("failed", ["checkpoint.signature"])
 
 

@@ -14,7 +14,6 @@ from ledger.log.leaf import make_leaf, parse_leaf
 from ledger.proofs.record_proof import (
     PATH_HASHES_MAX,
     RecordProof,
-    check_record_proof,
     make_record_proof,
     parse_record_proof,
 )
@@ -24,6 +23,7 @@ from ledger.tlog.note import NoteVerifier, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof
 from tests.support.damaged_bytes import spoiled
 from tests.support.memory_ledger import HOUR, Log, World, record, seed
+from tests.support.record_proofs import check_record_proof
 from tests.support.staff_workspace import AGENCY, receipt
 
 RECORDS = tuple(record(number=number, term=f"q{number + 1}") for number in range(3))

@@ -235,7 +235,7 @@ def test_an_old_log_key_cannot_date_a_record_back_to_before_a_theft() -> None:
     log.take(log.leaf(log.entry([Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 5))])))
     era = reopened([log])
     files = certified(tree(log, side, eras=(era,), shared=3), era)
-    assert proof_codes(log, 5, files) == proof_codes(side, 3, files) == ["record.proof"]
+    assert proof_codes(log, 5, files) == proof_codes(side, 3, files) == ["record.disputed"]
 
 
 def test_a_void_copy_of_a_card_takes_no_certificate_away() -> None:
@@ -364,7 +364,7 @@ def test_a_proof_notices_that_the_era_which_reports_the_theft_is_left_out() -> N
     era = log.world.logs["district"] = reopened([log], revokes=[theft])
     for name in ("centre", "sport"):
         adopt(log.world.logs[name])
-    assert proof_codes(log, 3, certified(tree(log, eras=(era,)), era), "certified") == ["record.proof"]
+    assert proof_codes(log, 3, certified(tree(log, eras=(era,)), era), "certified") == ["record.disputed"]
     files = certified(tree(log), log)
     assert codes(judge(files, log)) == ["log.missing"]
     assert proof_codes(log, 3, files, "certified") == ["log.missing"]

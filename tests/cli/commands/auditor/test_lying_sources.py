@@ -2,36 +2,30 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 import pytest
 
 from cli.commands.auditor.export import _Sources
-from cli.commands.auditor.file_verdict import _judge_entry
-from cli.commands.auditor.saved_verdict import judge_saved
 from ledger.errors import LedgerError
 from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
+from ledger.proofs.claim import parse_claim
 from ledger.proofs.inventory import SavedRecords
-from ledger.proofs.record_proof import parse_record_proof
 from ledger.tlog.tiles import encode_bundle
-from ledger.verify.ledger import quiet
-from ledger.verify.rosters import read_checked_rosters
+from ledger.verify.trust import trust_in
+from pledger.dossier.single import _describe_card
 from tests.support.forked_logs import replace_root
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
 from tests.support.lying import TwoFacedServer, vote
 from tests.support.memory_ledger import Log, MemorySource, World, record
-from tests.support.record_proofs import RECORDS, shown
+from tests.support.record_proofs import RECORDS, shown, verify_saved
 
 
 def is_saved_file_verified(log: Log, index: int, source: MemorySource) -> bool:
-    proof = parse_record_proof(shown(log, index))
-    saved = SavedRecords(records={proof.record_hash: record()}, proofs={proof.record_hash: proof})
-    rosters = read_checked_rosters(source, log.world.ledger_id)
-    with suppress(LedgerError):
-        return judge_saved({"saved.json": saved}, source, rosters, quiet, None).is_certified
-    return False
+    saved = SavedRecords(
+        records={record().hash: record()}, claims={record().hash: parse_claim(shown(log, index))}
+    )
+    return verify_saved({"saved.json": saved}, source, log.world.ledger_id, None).verdict == "verified"
 
 
 def test_a_server_without_any_key_cannot_slip_a_record_into_the_second_reading() -> None:
@@ -67,7 +61,7 @@ def test_a_card_of_a_replaced_root_key_is_not_verified() -> None:
     replace_root(log, head_of(log.state), 2)
     entry = log.entry([log.next_card(origin="test/district/2", urls=("https://thief.example",))])
     with pytest.raises(LedgerError, match="former root key"):
-        _judge_entry(entry, [roster for roster, _ in log.world.versions])
+        _describe_card(entry, trust_in(log.world.ledger_id).require(MemorySource(tree(log))))
 
 
 def test_an_export_misses_no_log_that_never_began() -> None:

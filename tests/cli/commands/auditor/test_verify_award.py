@@ -59,7 +59,12 @@ class Auditor:
         """Return the verdict of the command on a file."""
         path = self.folder / "award.json"
         path.write_text(document if isinstance(document, str) else json.dumps(document))
-        words = ("--log-keys", self.folder / keys, "--ledger", self.world.ledger_id.hex())
+        words = (
+            "--policy" if keys == "policy" else "--log-keys",
+            self.folder / keys,
+            "--ledger",
+            self.world.ledger_id.hex(),
+        )
         return str(ask("verify", path, *words, code=None)["verdict"])
 
 

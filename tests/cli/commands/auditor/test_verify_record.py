@@ -30,7 +30,7 @@ def append(clerk: Clerk, pupil: str = "7a-01", *options: str) -> str:
 def test_the_command_that_append_names_verifies_the_record(clerk: Clerk) -> None:
     words = clerk.type("append", *AWARD, "--pupil", "7a-01").stdout.split()[-2:]
     said = clerk.type(*words).stdout
-    assert said.startswith("SELF-SIGNED: ") and len(said.splitlines()) == 8
+    assert said.startswith("SELF-SIGNED: ") and len(said.splitlines()) == 10
     assert f"you (key {clerk.key[:16]}), as clerk (school-1)" in said and "not corrected" in said
     clerk.type(*words, "--level", "certified", code=3)
     enrolment, award = clerk.entries()
@@ -45,7 +45,7 @@ def test_files_and_ids_are_told_apart(clerk: Clerk, tmp_path: Path, monkeypatch:
     record = append(clerk)
     assert "in this workspace" in clerk.type("verify", "f" * 16, code=2).stderr
     assert "no file" in Computer(tmp_path / "nobody").type("verify", record, code=3).stderr
-    assert "--ledger cannot apply" in clerk.type("verify", record, "--ledger", "a" * 64, code=2).stderr
+    assert "all 64 digits" in clerk.type("verify", record, "--ledger", "a" * 64, code=3).stderr
     Path(record).mkdir()
     assert "entry_id" not in clerk.ask("verify", record, code=3)
 
@@ -105,17 +105,17 @@ def test_several_agencies_must_cosign_and_a_rewritten_log_is_noticed(tmp_path: P
         assert clerk.ask("verify", lost, "--level", "leaf")["logged"]["cosigned"] == []
     grant(town.district, "somebody")
     answer_to(town.district, clerk.entries()[-1].submission)
-    assert clerk.ask("verify", lost, code=1)["logged"] is None
+    assert clerk.ask("verify", lost, code=8)["logged"] is None
 
 
-def test_the_rule_that_the_log_breaks_is_named(clerk: Clerk, nodes: Nodes) -> None:
+def test_the_rule_that_the_excerpt_breaks_is_named(clerk: Clerk, nodes: Nodes) -> None:
     record = append(clerk)
     revoke = clerk.agency.revoke()
     with pytest.MonkeyPatch.context() as lying:
         lying.setattr("node.own_log.sequencer.is_signed", lambda _: True)
         answer_to(clerk.agency, replace(revoke, entry=replace(revoke.entry, signature=bytes(64))))
     at_rest(nodes)
-    assert "signature" in clerk.type("verify", record, code=1).stdout
+    assert "signature" in clerk.type("verify", record, code=3).stdout
 
 
 def test_a_colleagues_entry_may_lack_records(clerk: Clerk, nodes: Nodes) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 import cli.terminal.prompts
 from ledger.errors import Refused
-from ledger.proofs.record_proof import check_record_proof, parse_record_proof
+from ledger.proofs.record_proof import parse_record_proof
 from ledger.records.credential import parse_award
 from ledger.records.record import Record
 from pledger.errors import ListRefused, Usage
@@ -20,6 +20,7 @@ from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, give_names, grant, stopped_node
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, refile
+from tests.support.record_proofs import check_record_proof
 
 pytestmark = pytest.mark.slow
 

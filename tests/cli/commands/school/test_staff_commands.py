@@ -16,7 +16,7 @@ from cli.commands.start import join
 from cli.main import pledger
 from cli.terminal import output
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.proofs.record_proof import check_record_proof, parse_record_proof
+from ledger.proofs.record_proof import parse_record_proof
 from ledger.records.credential import parse_award
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
@@ -34,6 +34,7 @@ from tests.support.clerks import AS_CLASS, MARK_FIELDS, NOTICE_2026, Computer
 from tests.support.list_files import book
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.pupil_changes import at_work
+from tests.support.record_proofs import check_record_proof
 from tests.support.staff_workspace import (
     AGENCY,
     PASSPHRASE,

@@ -15,19 +15,20 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.proofs.inventory import LogNotes, SavedRecords, hidden_records, parse_saved
+from ledger.proofs.inventory import SavedRecords, parse_saved
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
+from ledger.verify.trust import trust_in
 from node.records.erasure.retention import Retention
 from node.records.store.portfolio_index import PortfolioIndex
 from node.turns import finish
-from pledger.errors import Usage
+from pledger.dossier.single import SingleVerifier
 from pledger.protocol.signed_request import Asker, ask_staff
 from tests.support.agencies import mark
 from tests.support.memory_ledger import record
 from tests.support.saved_files import judge, save
-from tests.support.school import ANNA, SHARED, Parent, School, new_school, odd_record, opened, two_parents
+from tests.support.school import ANNA, SHARED, Parent, School, new_school, opened, two_parents
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 
 
@@ -53,8 +54,8 @@ def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
 def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: School, parent: Parent) -> None:
     saved = parse_saved(save(parent))
     assert saved.records.keys() > {record.hash for record in ANNA} and saved.inventory is not None
-    assert saved.inventory.count == len(saved.records) == len(saved.proofs)
-    assert {proof.owner_part for proof in saved.proofs.values()} == {None}
+    assert saved.inventory.count == len(saved.records) == len(saved.claims)
+    assert {claim.record.owner_part for claim in saved.claims.values()} == {None}
     assert judge(school, save(parent), save(parent)) == []
 
 
@@ -107,6 +108,7 @@ def test_a_family_passes_off_no_part_as_the_whole(school: School, parent: Parent
     assert parse_saved(json.dumps(told).encode()).is_whole
     owner_part, shown_part, _ = told["proofs"][0]
     told["proofs"][0] = [parse_record(bytes.fromhex(owner_part), bytes.fromhex(shown_part)).hash.hex()]
+    told["records"] = [item for item in told["records"] if [item["record"]] != told["proofs"][0]]
     part = json.dumps(told).encode()
     assert judge(school, part) == [] and not parse_saved(part).is_whole
 
@@ -114,8 +116,11 @@ def test_a_family_passes_off_no_part_as_the_whole(school: School, parent: Parent
 def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
     """Changed files, another child's file and foreign proofs are refused and convict nobody."""
     other = opened(school.print_slip("boris"))
-    with pytest.raises(Usage, match="the same child"):
-        judge(school, save(parent), save(other))
+    assert judge(school, save(parent), save(other)) == []
+    with pytest.raises(Malformed, match="the same child"):
+        SingleVerifier(trust=trust_in(bytes(32)), place="").verify_saved(
+            {"1": save(parent), "2": save(other)}
+        )
     held = json.loads(save(parent))
     for change in (
         lambda file: file["proofs"].pop(),
@@ -304,15 +309,3 @@ def test_what_is_past_its_last_day_convicts_nobody(school: School, parent: Paren
     assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
     parent.now_ms = later
     assert judge(school, before, save(parent)) == []
-
-
-def test_no_odd_record_stops_the_check_of_a_file(school: School, parent: Parent) -> None:
-    """A lying node can write an erasure that names no kinds."""
-    saved = parse_saved(save(parent))
-    assert saved.inventory is not None
-    notes = LogNotes(set(), {saved.inventory.head})
-    notes.eras[saved.inventory.head] = 1
-    for kinds in ({}, {"kinds": 5}, {"kinds": [["notice"]]}):
-        odd = odd_record("request", {"type": "erase", **kinds})
-        more = replace(saved, records={**saved.records, odd.hash: odd})
-        assert list(hidden_records(more, shown(school, ANNA[2]), notes, ())) == []
