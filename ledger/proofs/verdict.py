@@ -24,6 +24,7 @@ from ledger.tlog.policy import NO_QUORUM, Policy, check_quorum
 from ledger.verify.report import (
     InputKind,
     Level,
+    LoggedEntry,
     LogProblem,
     LogReport,
     Report,
@@ -31,6 +32,7 @@ from ledger.verify.report import (
     count_bodies,
     default_level,
     file_problem,
+    with_rosters,
 )
 
 _OF_RECORD = (
@@ -155,7 +157,14 @@ def report_on_claim(kind: InputKind, claim: Claim, answers: Answers, level: Leve
         unchecked.append(_OF_AWARD)
     if claim.receipt and claim.receipt.leaf.hash != proven.logged.leaf.hash:
         unchecked.append(_OF_RIVAL)
-    return replace(report, unchecked=tuple(unchecked), shown=proven.record.content if proven.record else None)
+    return replace(
+        report,
+        unchecked=tuple(unchecked),
+        presented=proven.record.content if proven.record else None,
+        logged=LoggedEntry(
+            place=proven.logged.place, author=proven.logged.author, is_revoked=proven.is_revoked
+        ),
+    )
 
 
 def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: Level | None) -> FileReport:
@@ -192,7 +201,7 @@ def report_by_policy(
         _check_policy(claim, policy, ledger_id, level)
     except LedgerError as error:
         return replace(report, problems=(problem_of(error),))
-    return replace(report, shown=claim.record.content if claim.record else None, unchecked=(_OF_POLICY,))
+    return replace(report, presented=claim.record.content if claim.record else None, unchecked=(_OF_POLICY,))
 
 
 def _check_policy(claim: Claim, policy: Policy, ledger_id: bytes, level: Level | None) -> None:
@@ -233,12 +242,11 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         input_kind=kind,
         problems=tuple(dict.fromkeys(problems)),
         warnings=tuple(answers.warnings),
-        caveats=tuple(ledger.caveats()),
-        is_alone=usual == "leaf",
         informants=[who for who in answered if all(who in one.informants for one in proven)],
         silent=answers.silent,
         titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
     )
+    report = with_rosters(report, ledger)
     views = [one.view for one in proven] or answers.views
     if views:
         report = _with_log(report, max(views, key=lambda view: view.confirmed_end))

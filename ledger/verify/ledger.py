@@ -135,13 +135,8 @@ def audit(
     if level == "certified":
         problems += retired
     completed = frozenset(() if violations else _completed_checks(agencies, is_retired=bool(retired)))
-    found = replace(
-        _report(ledger_id, agencies, problems, warnings),
-        completed=completed,
-        rests_on="quorum" if "certified" in completed else "owner",
-        is_alone=report.default_level(trusted.rosters) == "leaf",
-        caveats=tuple(trusted.caveats()),
-    )
+    found = report.with_rosters(_report(ledger_id, agencies, problems, warnings), trusted)
+    found = replace(found, completed=completed, rests_on="quorum" if "certified" in completed else "owner")
     return Audit(found, rosters, agencies)
 
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from ledger.errors import Malformed, MissingData
 from ledger.log.layout import Source
+from ledger.sentence import Sentence
 from pledger.client.http_client import HttpClient
 from pledger.client.networks import Network, is_allowed
 from pledger.dossier.sources import HttpSource, open_path
@@ -24,6 +25,7 @@ from pledger.protocol.node_name import NodeName
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
+_PRIVATE = Sentence("{address} is in a private network that you have not allowed")
 _ADDRESS = re.compile(r"[a-z][a-z0-9+.-]+://")
 
 
@@ -49,12 +51,18 @@ def open_source(place: str, node: NodeName | None = None) -> Iterator[Source]:
 
 @contextlib.contextmanager
 def open_named_node(
-    url: str, chosen_url: str, networks: Sequence[Network], timeout_s: float, node: NodeName | None = None
+    url: str,
+    chosen_url: str,
+    networks: Sequence[Network],
+    timeout_s: float,
+    *,
+    node: NodeName | None = None,
+    refusal: str = _PRIVATE,
 ) -> Iterator[HttpSource]:
     """Yield a source for a node's files. With ``node``, no other node may answer.
 
     ``chosen_url`` is the user's choice. All other addresses come from agencies, so they may lead into a
-    private network only if it is among ``networks``.
+    private network only if it is among ``networks``. Otherwise raise `Unreachable` with ``refusal``.
     """
     closed: list[str] = []
 
@@ -70,7 +78,7 @@ def open_named_node(
     except Unreachable:
         if not closed:
             raise
-        raise Unreachable("{address} is in a private network: allow it with --network", closed[0]) from None
+        raise Unreachable(Sentence(refusal, closed[0])) from None
 
 
 def open_store(address: str) -> tuple[AbstractFileSystem, str]:

@@ -152,7 +152,7 @@ class _Round:
         """Ask a node that the user has not chosen. If it has later rosters, return these instead."""
         name = NodeName(str(informant.agency), self._ledger.ledger_id)
         with open_named_node(
-            informant.place, self._inquiry.place, self._inquiry.networks, TIMEOUT_S, name
+            informant.place, self._inquiry.place, self._inquiry.networks, TIMEOUT_S, node=name
         ) as source:
             ledger = self._ledger.continued_at(source)
             if isinstance(ledger, Violation):

@@ -179,10 +179,7 @@ def _prove_fork(claimed: Fork, ledger: TrustedSource) -> Fork:
 
 def _describe_roster(roster: Roster, ledger: TrustedSource) -> str:
     if all(version.hash != roster.hash for version in ledger.rosters):
-        raise MissingData(
-            "this roster is not part of the ledger: it is a draft or a forgery. To see what it would "
-            "change, run pledger roster show"
-        )
+        raise MissingData("this roster is not part of the ledger: it is a draft or a forgery")
     return Sentence(
         "version {version} of the roster of ledger {ledger}; the newest known version is {newest}",
         version=roster.version,

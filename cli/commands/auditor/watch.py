@@ -91,7 +91,10 @@ def _run_round(
     folder: Path, invitation: Invitation, networks: Sequence[Network], silent_hours: int, last: Round | None
 ) -> Round:
     """Check the ledger once, and print what the ``last`` round of this command has not printed."""
-    connect = partial(open_named_node, chosen_url=invitation.url, networks=networks, timeout_s=TIMEOUT_S)
+    refusal = Sentence("{address} is in a private network: allow it with --network")
+    connect = partial(
+        open_named_node, chosen_url=invitation.url, networks=networks, timeout_s=TIMEOUT_S, refusal=refusal
+    )
     with ExitStack() as progress:
 
         def report(found: Round) -> None:

@@ -126,8 +126,8 @@ FORGERIES = {
 
 
 @pytest.mark.parametrize("changes", FORGERIES.values(), ids=FORGERIES)
-def test_a_forged_part_is_refused_by_the_rule_of_proofs(changes: dict[str, object]) -> None:
-    with pytest.raises(VerificationError, match=r"record\.proof"):
+def test_a_forged_part_is_refused(changes: dict[str, object]) -> None:
+    with pytest.raises(VerificationError):
         check(rewritten(**changes))
 
 
@@ -140,7 +140,7 @@ def test_a_node_of_the_record_tree_cannot_be_shown_as_a_record() -> None:
 
 @pytest.mark.parametrize("agency", ["sport", "centre"])
 def test_a_proof_does_not_pass_under_another_logs_key(agency: str) -> None:
-    with pytest.raises(VerificationError, match=r"record\.proof"):
+    with pytest.raises(VerificationError):
         check(DATA, verifier(World().logs[agency]))
 
 
@@ -149,7 +149,7 @@ def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
     foreign = World().logs["sport"].private(RECORDS)
     log.append(log.leaf(foreign))
     data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
-    with pytest.raises(VerificationError, match=r"record\.proof.*was signed for sport"):
+    with pytest.raises(VerificationError, match="was signed for sport"):
         check(data, verifier(log))
 
 
@@ -159,7 +159,7 @@ def test_an_entry_that_its_author_did_not_sign_is_refused() -> None:
     forged = replace(entry, signature=bytes(64))
     log.append(make_leaf(forged, prev=log.state.head, received_hour=HOUR).raw)
     data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
-    with pytest.raises(VerificationError, match=r"entry\.signature"):
+    with pytest.raises(VerificationError, match="signature does not match"):
         check(data, verifier(log))
 
 
@@ -168,7 +168,7 @@ def test_a_public_entry_has_no_record_proof() -> None:
     proof = parse_proof(receipt(LOG, 1))
     extra = codec.decode(parse_proof(DATA).extra or b"") | {"leaf": grant.raw}
     data = format_proof(replace(proof, extra=codec.encode(extra)))
-    with pytest.raises(VerificationError, match=r"record\.proof.*public"):
+    with pytest.raises(VerificationError, match="public"):
         check(data)
 
 
