@@ -1,4 +1,5 @@
 // Reports what is missing from an opened link. The verdict is green only if nothing is missing.
+// The page checks no signature, so the verdict names the agencies whose word it repeats.
 //
 // A *reading* is {parts, failures, ...}. `parts` are the nodes' answers to "shown", each with its checked `name`; the
 // first link comes first. `failures` are the parts that showed nothing, each {why, agency}.
@@ -63,18 +64,18 @@ function shortcomings(reading) {
   if (!namesAgree(reading)) {
     const names = parts.map(({name, about}) => name + " (" + organisationTitle(about) + ")").join("; ");
     found.push([
-      t("Genuine, but the names differ"),
+      t("Confirmed, but the names differ"),
       t("The records are held under different names: {names}.", {names})
     ]);
   }
   const repeats = repeatsIn(reading);
   if (repeats) {
-    found.push([t("Genuine, but records are repeated"), t("Duplicate records: {size}.", {size: repeats})]);
+    found.push([t("Confirmed, but records are repeated"), t("Duplicate records: {size}.", {size: repeats})]);
   }
   const fewer =
     unshown === 1
-      ? t("Genuine, but one mark is not shown")
-      : t("Genuine, but {count} marks are not shown", {count: unshown});
+      ? t("Confirmed, but one mark is not shown")
+      : t("Confirmed, but {count} marks are not shown", {count: unshown});
   for (const {year, marks} of years.filter(({year, marks}) => marks.length < year.held)) {
     found.push([fewer, yearText(year.period) + ": " + marksCountText(marks.length, year.held) + "."]);
   }
@@ -83,18 +84,26 @@ function shortcomings(reading) {
       "{year}: the school may have given other marks that were not recorded or have been erased.",
       {year: yearText(year.period)}
     );
-    found.push([t("Genuine, but marks may be missing"), text]);
+    found.push([t("Confirmed, but marks may be missing"), text]);
   }
   if (ended) {
     found.push([
-      t("Genuine, but some records are no longer valid"),
+      t("Confirmed, but some records are no longer valid"),
       t("Chosen records that are no longer shown: {size}.", {size: ended})
+    ]);
+  }
+  const records = flat(parts.map((part) => part.records));
+  const uncertified = records.filter((record) => !record.is_certified).length;
+  if (uncertified && !soleAgencyText()) {
+    found.push([
+      t("Confirmed, but not yet certified"),
+      t("Records that other agencies have not yet certified: {size} of {all}.", {size: uncertified, all: records.length})
     ]);
   }
   return found;
 }
 
-// Draws the verdict for the screen, and for paper what is missing. A printout never claims to be "genuine".
+// Draws the verdict for the screen, and for paper what is missing. A printout never claims to be confirmed.
 function verdict(reading) {
   const found = shortcomings(reading);
   const missing = paragraphs(found.map(([, text]) => text));
@@ -104,12 +113,17 @@ function verdict(reading) {
     namesAgree(reading) &&
     t("The names match, but only the family vouches that these records are about the same child.");
   const when = dateText(reading.checkedAt, {month: "short", hour: "2-digit", minute: "2-digit"});
+  const titles = unique(reading.parts.map(({about}) => about.registered_by));
+  const who = titles.join(", ");
+  const confirmed =
+    titles.length > 1 ? t("These records are confirmed by {who}", {who}) : t("{who} confirms these records", {who});
   const onScreen = note(
     (found.length ? "wait" : "good") + " verdict screen",
-    el("strong", {}, found.length ? found[0][0] : t("These records are genuine")),
+    el("strong", {}, found.length ? found[0][0] : confirmed),
     missing,
     paragraphs(
       oneChild || (!found.length && t("The records were made under the name shown above.")),
+      t("This page repeats the word of {who}, and checks no signatures.", {who}),
       soleAgencyText(),
       reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})
     ),

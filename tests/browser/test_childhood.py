@@ -121,6 +121,7 @@ class Childhood:
         for box in phone.driver.find_elements("css selector", "[name=choice]"):
             box.click()
         phone.press("Make the link", "Your link is ready")
+        at_rest(self.nodes)
         assert checked(phone, phone.one(".address").text) == NAME and phone.texts(".verdict.good"), phone.text
         phone.unfold()
         return phone.text

@@ -32,7 +32,6 @@ pytestmark = pytest.mark.slow
 
 PHONE = 360
 SCHOOL, CLUB, MUSIC, FORMER = (about.title for about in ABOUT.values())
-GREEN = "These records are genuine"
 
 
 @pytest.fixture(scope="module")
@@ -66,6 +65,11 @@ def make_link(browser: Browser, label: str) -> str:
     browser.type("label", label)
     browser.press("Make the link", "Your link is ready")
     return browser.one(".address").text
+
+
+def confirmed_by(*agencies: str) -> Sentence:
+    """Return the first line of a green verdict on the records of several agencies."""
+    return Sentence("These records are confirmed by {who}", ", ".join(TITLES[name] for name in agencies))
 
 
 def verdict(browser: Browser, address: str) -> tuple[str, str]:
@@ -136,7 +140,9 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         [address] = phone.wait(lambda: phone.run("return window.sent && Object.values(window.sent)"))
         assert phone.one("a[target=_blank]").get_attribute("href") == address
 
-        assert verdict(phone, address) == ("green", say(GREEN))
+        county.wait_certified()
+        green = in_language(confirmed_by("council", "sport", "music"), language)
+        assert verdict(phone, address) == ("green", green)
         assert (
             say("The names match, but only the family vouches that these records are about the same child.")
             in phone.text
@@ -154,7 +160,7 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
     )
     assert [text for text in expected if not paper.contains(text)] == []
     assert not any(
-        paper.contains(text) for text in (say(GREEN), *(slip.seed.hex() for slip in (school, club, music)))
+        paper.contains(text) for text in (green, *(slip.seed.hex() for slip in (school, club, music)))
     )
     links = [link for slip in (school, club, music) for link in slip.ask("see")["links"]]
     assert [link["openings"] for link in links] == [1, 0, 0]
@@ -213,7 +219,8 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
     phone.press("Share or print", "What do you want to show?")
     assert "for your safety, leave this school out of the link:" in phone.text
     phone.press("Show nothing", NAME)
-    assert verdict(phone, make_link(phone, "with")) == ("green", GREEN) and FORMER in phone.text
+    county.wait_certified()
+    assert verdict(phone, make_link(phone, "with"))[0] == "green" and FORMER in phone.text
     told, size = " ".join(heard), len(heard)
     others = [agency for agency in TITLES if agency != "northmoor"]
     marks = [
@@ -241,22 +248,40 @@ def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(
     def assert_amber(address: str, title: str, sentence: str) -> None:
         assert verdict(phone, address) == ("amber", title) and sentence in phone.one(".verdict").text
         paper = printed(phone)
-        assert paper.has_amber and paper.contains(sentence) and "genuine" not in paper.text.lower()
+        assert paper.has_amber and paper.contains(sentence) and "confirmed" not in paper.text.lower()
 
     school, music = county.slip("council"), county.slip("music")
     address = school.check_address(music.part(school))
-    assert verdict(phone, address) == ("green", GREEN)
+    county.wait_certified()
+    assert verdict(phone, address) == ("green", confirmed_by("council", "music"))
     with county.stopped("music"):
         assert_amber(address, "Only partly checked", f"{TITLES['music']} did not answer")
         enter(phone, school, music)
         assert "did not answer, so its records are missing" in phone.text and "Silver" in phone.text
     cousin = school.check_address(county.slip("sport", "Nina Fernleigh").part(school))
-    assert_amber(cousin, "Genuine, but the names differ", f"Nina Fernleigh ({CLUB})")
+    assert_amber(cousin, "Confirmed, but the names differ", f"Nina Fernleigh ({CLUB})")
     school.ask("dispute", {"record": school.records("subject_result")[0], "reason": "wrong_fact"})
     for link in (school.check_address(), address):  # made after the objection, and before
-        assert_amber(link, "Genuine, but one mark is not shown", "35 of 36 marks")
+        assert_amber(link, "Confirmed, but one mark is not shown", "35 of 36 marks")
     assert phone.accessibility_faults() == []
     assert phone.complaints(but=["ERR_CONNECTION_REFUSED"]) == []
+
+
+def test_a_link_is_amber_until_its_records_are_certified(phone: Browser, county: County) -> None:
+    with county.stopped("music", "sport"):
+        address = county.slip("council").check_address()
+        assert verdict(phone, address) == ("amber", "Confirmed, but not yet certified")
+        assert "not yet certified: 40 of 40" in phone.text
+    assert verdict(phone, address) == ("green", f"{TITLES['council']} confirms these records")
+    assert f"repeats the word of {TITLES['council']}, and checks no signatures" in phone.text
+
+
+def test_the_family_page_says_whose_word_certified_is(phone: Browser, county: County) -> None:
+    club = county.slip("sport")
+    county.wait_certified()
+    enter(phone, club)
+    phone.press_row("2nd place")
+    phone.wait_text("Certified, according to the school's computer. It says that")
 
 
 def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
@@ -273,9 +298,10 @@ def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
         assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
         assert "in this link are not shown" in phone.text and "2nd place" not in phone.text
     nested = school.check_address(club.part(school, parts=[music.part(school)]))
-    assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
+    county.wait_certified()
+    assert verdict(phone, nested) == ("green", confirmed_by("council", "sport")) and "Piano" not in phone.text
     for forged in (school.check_address(name="Another Child"), school.check_address(twice, twice)):
-        assert checked(phone, forged) == "Not genuine" and "Silver" not in phone.text
+        assert checked(phone, forged) == "Not confirmed" and "Silver" not in phone.text
     assert phone.complaints(but=["403"]) == []
 
 
@@ -283,7 +309,8 @@ def test_no_reader_lists_the_part_of_a_namesakes_link(phone: Browser, county: Co
     """Whoever opens a combined link learns the secrets of its parts."""
     namesake, club = county.slip("council"), county.slip("sport")
     part = club.part(namesake)
-    assert verdict(phone, namesake.check_address(part)) == ("green", GREEN)
+    county.wait_certified()
+    assert verdict(phone, namesake.check_address(part)) == ("green", confirmed_by("council", "sport"))
     assert verdict(phone, county.slip("council").check_address(part)) == ("amber", "Only partly checked")
     assert "in this link are not shown" in phone.text and "2nd place" not in phone.text
 
@@ -291,7 +318,7 @@ def test_no_reader_lists_the_part_of_a_namesakes_link(phone: Browser, county: Co
 def test_no_family_wins_a_prize_twice_by_two_parts(phone: Browser, county: County) -> None:
     school, club = county.slip("council"), county.slip("sport")
     address = school.check_address(club.part(school), club.part(school))
-    assert verdict(phone, address) == ("amber", "Genuine, but records are repeated")
+    assert verdict(phone, address) == ("amber", "Confirmed, but records are repeated")
 
 
 def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
@@ -305,17 +332,23 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
         found = honest(links, key, day)
         return found | lies if found["is_part"] else found
 
+    county.wait_certified()
     monkeypatch.setattr(Links, "answer", answer)
     ministry = {"id": "school-1", "title": CLUB, "town": "", "telephone": "", "registered_by": "The Ministry"}
-    prize = {"kind": "sport_award", "period": "2025/2026", "fields": {"title": "Cup", "date": "2026-02-14"}}
+    prize: dict[str, Any] = {
+        "kind": "sport_award",
+        "period": "2025/2026",
+        "fields": {"title": "Cup", "date": "2026-02-14"},
+    }
+    prize |= {"is_certified": 1}
     lies |= {"about": ministry, "records": [prize, prize | {"kind": "project", "by": ministry}]}
-    assert verdict(phone, address) == ("green", GREEN)
+    assert verdict(phone, address) == ("green", confirmed_by("council", "sport"))
     assert f"Registered by {TITLES['sport']}" in phone.text and "Ministry" not in phone.text
     fields = {"subject_title": "Swimming", "term": "t1", "result_type": "term", "value": "9", "scale": "gcse"}
-    mark = {"kind": "subject_result", "period": "2025/2026", "fields": fields}
+    mark = {"kind": "subject_result", "period": "2025/2026", "fields": fields, "is_certified": 1}
     year = {"period": "2025/2026", "held": 1, "level": 1, "has_gaps": 0}
     lies |= {"records": [mark], "years": [year]}
-    assert verdict(phone, address) == ("green", GREEN)
+    assert verdict(phone, address) == ("green", confirmed_by("council", "sport"))
     for lie in (
         {"records": [mark], "years": [year | {"held": 0}]},
         {"records": [mark], "years": [year, year]},
@@ -359,8 +392,9 @@ def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
     assert "%23" not in phone.run("return location.href")
     phone.open(f"{club.url}/chek#{secret}")
     assert phone.heading == "There is no page at this address" and phone.accessibility_faults() == []
+    county.wait_certified()
     with phone.speaking("de"):
-        assert verdict(phone, address) == ("green", GREEN)
+        assert verdict(phone, address) == ("green", f"{TITLES['sport']} confirms these records")
     assert phone.complaints(but=["404"]) == []
 
 
@@ -377,6 +411,7 @@ def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tm
     phone.press("Add a slip", "Add a slip")
     phone.type("slip", club.address)
     papers.append(printed(phone))
+    county.wait_certified()
     with open_firefox(tmp_path) as firefox:
         firefox.open(address)
         firefox.wait_text(DIGITS_ASKED)
@@ -388,7 +423,7 @@ def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tm
         assert papers[-1].contains("/family") and papers[-1].contains(NAME), "Firefox has printed an address"
         assert school.seed.hex() in firefox.run("location.href")
         firefox.open(link)
-        firefox.wait_text(GREEN)
+        firefox.wait_text(confirmed_by("council", "sport"))
         papers.append(read_printout(firefox.print()))
     assert papers[-1].codes == [link]
     secrets = [DIGITS, *(slip.seed.hex()[:8] for slip in (school, club))]

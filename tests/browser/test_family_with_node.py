@@ -80,7 +80,7 @@ def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tm
     open_first(browser, address)
     begin(browser, "Download", "Save everything as a file?")
     browser.press("Save the file", "The file is saved")
-    assert "has signed the file" in browser.text
+    assert "says that it has signed the file" in browser.text
     held = parse_saved(browser.saved("records-*.json").read_bytes())
     assert held.inventory is not None and held.inventory.count == len(held.records)
 
