@@ -24,7 +24,8 @@ from ledger.log.layout import LogPath, Progress, Source, format_tree_path
 from ledger.rules import RULES
 from ledger.sentence import Sentence, pack, unpack
 from ledger.verify.changes import log_changes, roster_changes
-from ledger.verify.rosters import read_checked_rosters
+from ledger.verify.rosters import read_checked_rosters, read_rosters
+from ledger.verify.trust import OTHER_HISTORY, TrustedSource, retired_text
 from pledger.base.failures import contained
 from pledger.base.files import is_present, make_folder, open_to_append, read_file, replace_file
 from pledger.base.system import held
@@ -93,6 +94,8 @@ class Round:
     rosters: int = 0
     """Most roster versions that a node has shown."""
     entries: int = 0
+    caveats: Sequence[str] = ()
+    """Warnings about the invitation's roster version."""
 
     @property
     def answered(self) -> set[str]:
@@ -197,6 +200,9 @@ class Monitor:
         found.observations += self._losses(rosters, after, found)
         found.observations += _verified_news(reported, after, rosters)
         found.observations += self._stalled_logs(after, rosters[-1], found, hour)
+        trusted = self._invitation.trust.admit(self._copy.source, rosters)
+        found.caveats = list(trusted.caveats())
+        found.observations += _retired_certificates(after, trusted)
         found.observations = list(dict.fromkeys(found.observations))
         found.entries = sum(log.counts.entries for log in after.logs.values())
         return after
@@ -211,7 +217,7 @@ class Monitor:
             if url not in found.asked:
                 try:
                     with contained("peer"):
-                        self._download(url, found, lambda rosters: None)
+                        self._download(url, found, self._check_rosters)
                 except StoreError:
                     raise
                 except VerificationError as error:
@@ -220,6 +226,16 @@ class Monitor:
                     found.unanswered[url] = _about(url, error)
             if found.has_answered(agency, url):
                 return
+
+    def _check_rosters(self, rosters: Sequence[Roster]) -> None:
+        """Refuse a node that lacks the invitation's version, unless it contradicts a roster of the copy.
+
+        `publish` refuses such a node too, but first saves the rival roster as evidence.
+        """
+        if all(roster.hash != self._invitation.roster_hash for roster in rosters):
+            held, _ = read_rosters(self._copy.source, self._invitation.ledger_id)
+            if all(ours.hash == theirs.hash for ours, theirs in zip(held, rosters, strict=False)):
+                raise MissingData(OTHER_HISTORY)
 
     def _download(self, url: str, found: Round, check_rosters: Callable[[Sequence[Roster]], None]) -> None:
         found.asked.add(url)
@@ -314,6 +330,13 @@ class Monitor:
                     hour=hour_text(log.bookmark.hour),
                 )
                 yield Observation("doubt", "silent", text)
+
+
+def _retired_certificates(verified: Verified, trusted: TrustedSource) -> Iterator[Observation]:
+    for agency, version in verified.certified_under.items():
+        if trusted.is_retired(roster := trusted.rosters[version - 1]):
+            text = Sentence("{origin}: {problem}", origin=agency, problem=retired_text(roster))
+            yield Observation("doubt", "log.level", text)
 
 
 def _is_lost(checkpoint: LogPath, verified: Verified, found: Round) -> bool:

@@ -109,6 +109,7 @@ def _show(found: Round, last: Round | None) -> None:
     value = {
         "entries": found.entries,
         "nodes": sorted(found.answered),
+        "caveats": found.caveats,
         "observations": [
             {"weight": seen.weight, "code": seen.code, "text": translated(seen.text)} for seen in new
         ],
@@ -131,7 +132,7 @@ def _lines(found: Round, observations: Sequence[Observation]) -> list[str]:
         for seen in observations
         if seen.weight == weight
     ]
-    return [heading, *lines]
+    return [heading, *lines, *map(translated, found.caveats)]
 
 
 COMMANDS = [watch]

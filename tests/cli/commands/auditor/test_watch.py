@@ -18,6 +18,7 @@ from cli.commands.auditor import watch
 from pledger.base.failures import Work
 from pledger.protocol.invitation import Invitation, invitation_to
 from tests.support.forked_logs import work
+from tests.support.lying import vote
 from tests.support.memory_ledger import World
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with
@@ -102,3 +103,14 @@ def test_news_that_could_not_be_written_comes_again(tmp_path: Path, options: tup
         folder_with(world.tree(), tmp_path / "served")
         subprocess.run([sys.executable, "-m", "pledger", *words], stdout=full, check=False)
     assert ["new entries: 1" in say(*words, code=None) for _ in range(2)] == [True, False]
+
+
+@pytest.mark.slow
+def test_the_founder_s_invitation_gets_a_warning_once_others_have_joined(tmp_path: Path) -> None:
+    world = World(("sport",))
+    with served(world, tmp_path / "served") as invitation:
+        words = ("watch", tmp_path / "watched", invitation)
+        assert ask(*words, code=None)["caveats"] == []
+        vote(world, "sport", "centre", "district")
+        folder_with(world.tree(), tmp_path / "served")
+        assert "rests on the ledger's founders" in say(*words, code=None)
