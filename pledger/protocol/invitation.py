@@ -28,7 +28,8 @@ from ledger.verify.trust import OTHER_HISTORY, Trust, trust_in_version
 _HASH_BYTES = 32
 _CHECKSUM_BYTES = 2
 """Enough to distinguish a mistyped invitation from a valid invitation to another ledger."""
-_FORM = re.compile(r"(?P<url>https?://[A-Za-z0-9.:\[\]_/-]+)#(?P<letters>[a-zA-Z2-7]{106,256})")
+URL_FORM = re.compile(r"https?://[A-Za-z0-9.:\[\]_/-]+")
+_FORM = re.compile(rf"(?P<url>{URL_FORM.pattern})#(?P<letters>[a-zA-Z2-7]{{106,256}})")
 
 
 @dataclass(frozen=True, slots=True)

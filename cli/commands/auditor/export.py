@@ -15,8 +15,8 @@ from tempfile import TemporaryDirectory
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, HEX32, command, home_option
-from cli.terminal.trust import own_invitation
+from cli.terminal.options import ADDRESS, command, home_option
+from cli.terminal.trust import named_trust, own_invitation
 from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
 from ledger.forks.standing import limits_of
@@ -30,6 +30,7 @@ from ledger.log.layout import (
 from ledger.origin import Origin
 from ledger.sentence import Sentence, joined
 from ledger.verify.rosters import read_rosters
+from ledger.verify.trust import Trust
 from pledger.base.files import disk_errors
 from pledger.base.system import as_typed
 from pledger.dossier import archive
@@ -41,8 +42,8 @@ from pledger.dossier.publishing import Publication, open_copy, publish
 from pledger.dossier.snapshot import NodeSnapshot, snapshot_of
 from pledger.dossier.sources import DirectorySource, HttpSource, branches_in
 from pledger.errors import Rewritten
-from pledger.i18n import say
-from pledger.protocol.invitation import is_invitation, parse_invitation
+from pledger.i18n import say, translated
+from pledger.protocol.invitation import URL_FORM, invitation_to, is_invitation, parse_invitation
 from pledger.workspace.sync.public_log import ask_agency
 
 
@@ -54,6 +55,13 @@ class _Sources:
     """A source with the newest roster comes first, so that the copy knows which keys were replaced."""
     rosters: Sequence[Roster]
     ledger_id: bytes
+    trust: Trust
+    """That of the first invitation, or else of the ledger id."""
+
+    def recent_invitation(self) -> str:
+        """Return an invitation with the newest roster; the ledger id if no node's address is known."""
+        url = next(filter(URL_FORM.fullmatch, [*self.by_url, *self.rosters[-1].urls.values()]), None)
+        return str(invitation_to(url, self.rosters)) if url else self.ledger_id.hex()
 
     def missing(self) -> list[str]:
         """Return the agencies whose log is in no source, unless a vote has kept nothing of it."""
@@ -96,10 +104,10 @@ class _Sources:
     help="Where to write: a dossier (.zip), a folder, or an object store such as s3://ledger/tree.",
 )
 @click.option(
-    "--ledger", "ledger_id", type=HEX32, help="The expected ledger id. Any other ledger is refused."
+    "--ledger", type=ADDRESS, metavar="ID|INVITATION", help="The expected ledger. Any other is refused."
 )
 @home_option
-def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path) -> None:
+def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> None:
     """Copy every log of a ledger into one file (a dossier) that anyone can verify offline, or into a folder.
 
     A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
@@ -114,9 +122,10 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path
     urls = urls or [str(own_invitation(home, Sentence("add --from with an invitation or a node's address")))]
     is_dossier = target.lower().endswith(".zip") and not is_address(target)
     write = _write_dossier if is_dossier else _write_folder
-    with _open_sources(urls, ledger_id) as sources, output.progress() as step:
+    with _open_sources(urls, ledger) as sources, output.progress() as step:
         value, written = write(sources, target, step)
         missing = sources.missing()
+        caveats = list(sources.trust.admit(next(iter(sources.by_url.values())), sources.rosters).caveats())
     uncertified = sources.uncertified()
     for agency, names in uncertified.items():
         output.remark(
@@ -127,11 +136,13 @@ def export(urls: Sequence[str], target: str, ledger_id: bytes | None, home: Path
                 names=", ".join(names) or "-",
             )
         )
+    value |= {"ledger_id": sources.ledger_id.hex(), "caveats": caveats}
     output.show(
-        {**value, "ledger_id": sources.ledger_id.hex(), "missing": missing, "uncertified": uncertified},
+        {**value, "missing": missing, "uncertified": uncertified},
         written,
         *(f"  the log of {name} is missing: no source has it" for name in missing),
-        f"  verify it anywhere: pledger verify {as_typed([target])} --ledger {sources.ledger_id.hex()}",
+        f"  verify it anywhere: pledger verify {as_typed([target])} --ledger {sources.recent_invitation()}",
+        *map(translated, caveats),  # that invitation would hide them
     )
     if missing:
         output.finish(output.INCOMPLETE)
@@ -225,12 +236,12 @@ def _is_own_node(url: str, agency: str) -> bool:
 
 
 @contextlib.contextmanager
-def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Sources]:
+def _open_sources(urls: Sequence[str], ledger: str | None) -> Iterator[_Sources]:
     """Open the nodes or folders at ``urls``, and wait for the nodes' cosignatures.
 
     An invitation stands for its node. Raise `VerificationError` if the rosters do not fit an invitation.
     """
-    invitations = {url: parse_invitation(url) for url in urls if is_invitation(url)}
+    invitations = {text: parse_invitation(text) for text in (ledger or "", *urls) if is_invitation(text)}
     urls = [invitations[url].url if url in invitations else url for url in urls]
     with contextlib.ExitStack() as stack:
         sources = {url: stack.enter_context(open_source(url)) for url in urls}
@@ -238,7 +249,7 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Sou
         if roster_bytes is None:
             raise MissingData("{urls} has no roster/1.json: it is not a pledger node", urls[0])
         roster = parse_roster(roster_bytes)
-        ledger_id = ledger_id or roster.hash
+        ledger_id = roster.hash if ledger is None else named_trust(ledger).trust.ledger_id
         chains = {url: read_rosters(source, ledger_id)[0] for url, source in sources.items()}
         urls = sorted(chains, key=lambda url: -len(chains[url]))
         rosters = chains[urls[0]] or [roster]
@@ -247,7 +258,8 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Sou
         for chain in chains.values():
             _check_same_rosters(rosters, chain)
         by_url = {url: snapshot_of(sources[url], ledger_id) for url in urls}
-        yield _Sources(by_url=by_url, rosters=rosters, ledger_id=ledger_id)
+        trust = named_trust(next(iter(invitations), ledger_id.hex())).trust
+        yield _Sources(by_url=by_url, rosters=rosters, ledger_id=ledger_id, trust=trust)
 
 
 def _check_same_rosters(rosters: Sequence[Roster], others: Sequence[Roster]) -> None:

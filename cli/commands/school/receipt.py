@@ -1,8 +1,7 @@
 """``pledger prove --receipt``: waits until a quorum of agencies has cosigned an entry's checkpoint.
 
-All keys are proven from the ledger id: the id proves the rosters, the rosters have the root keys, the root
-keys sign the cards, and the cards have the keys of the log and the witnesses. So the command needs no
-workspace and no secret, and trusts no node.
+The command needs no workspace and no secret. It checks the signatures with the cards that the node shows, and
+the cards with the trusted rosters. Only the log proves which cards count, so the result is the node's word.
 """
 
 from __future__ import annotations
@@ -14,18 +13,18 @@ from typing import Any
 
 from cli.terminal import output
 from cli.terminal.options import HEX32
+from cli.terminal.trust import find_ledger
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
+from ledger.sentence import Sentence
 from ledger.tlog.proof import parse_proof
-from ledger.verify.rosters import read_checked_rosters
 from pledger.base.files import PUBLIC_MODE, is_file, is_present, read_file, replace_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
-from pledger.i18n import say
+from pledger.i18n import say, translated
 from pledger.protocol.messages import Procedure
 from pledger.workspace.store.database import DATABASE_FILE
-from pledger.workspace.store.folder import open_workspace
 from pledger.workspace.store.outbox import entry_named
 from pledger.workspace.sync.due_receipts import note_certified
 from pledger.workspace.sync.places import Cards, ProvenPlace, fetch_place, read_cards
@@ -34,32 +33,32 @@ POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""
 TIMEOUT_S = 60.0
 PROOF_BYTES_MAX = 2 * 1024 * 1024
+NODES_WORD = Sentence(
+    "The receipt and its cosigners are the node's word. Only pledger verify checks them against the log."
+)
 
 
 def save_receipt(
-    entry: str, target: Path, *, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
+    entry: str, target: Path, *, timeout_s: float, url: str | None, ledger: str | None, home: Path
 ) -> None:
     """Wait until enough agencies have cosigned an entry, and save the certified receipt."""
-    node = None
-    if url is None or ledger_id is None:
-        workspace = open_workspace(home)
-        node = None if url else workspace.target().node
-        url = url or workspace.target().url
-        ledger_id = ledger_id or workspace.ledger_id
+    trust, url, node = find_ledger(url, ledger, home)
     entry_id = _entry_id(entry, home)
     end = time.monotonic() + timeout_s
     with HttpClient(url, node=node) as client:
-        rosters = read_checked_rosters(HttpSource(client), ledger_id)
-        roster = rosters[-1]
+        trusted = trust.require(HttpSource(client))
+        roster = trusted.rosters[-1]
         while True:
-            place = client.run(_fetch_place_now(entry_id, rosters, ledger_id))
+            place = client.run(_fetch_place_now(entry_id, trusted.rosters, trust.ledger_id))
             if place.is_certified or len(roster.agencies) == 1 or time.monotonic() >= end:
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
     replace_file(target, place.receipt, mode=PUBLIC_MODE)
     if place.is_certified and is_present(home / DATABASE_FILE):
         note_certified(home)
-    output.show(_receipt_value(place, entry_id, target), *_receipt_lines(place, roster, target))
+    caveats = [*trusted.caveats(), NODES_WORD]
+    value = _receipt_value(place, entry_id, target) | {"caveats": caveats}
+    output.show(value, *_receipt_lines(place, roster, target), *map(translated, caveats))
     if not place.is_certified and len(roster.agencies) > 1:
         output.finish(output.INCOMPLETE)
 

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,7 +13,7 @@ from typing import Any
 
 import click
 
-from cli.commands.school.receipt import TIMEOUT_S, save_receipt
+from cli.commands.school.receipt import NODES_WORD, TIMEOUT_S, save_receipt
 from cli.commands.school.record_text import (
     change_text,
     change_value,
@@ -26,7 +25,6 @@ from cli.commands.school.record_text import (
 from cli.terminal import output
 from cli.terminal.options import (
     ADDRESS,
-    HEX32,
     OUTPUT_FILE,
     check_mode,
     command,
@@ -34,6 +32,7 @@ from cli.terminal.options import (
     passphrase_option,
 )
 from cli.terminal.prompts import open_session, update_receipts, with_session
+from cli.terminal.trust import find_ledger
 from cli.wording.answer import Table
 from ledger.days import hour_text
 from ledger.errors import Malformed
@@ -47,25 +46,34 @@ from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.credential import award_text, proof_document
 from ledger.records.record import Record
+from ledger.sentence import Sentence
 from ledger.tlog.proof import TlogProof
-from ledger.verify.rosters import read_checked_rosters
 from pledger.dossier.addresses import open_source
 from pledger.dossier.sources import HttpSource
 from pledger.errors import Undone, Usage
 from pledger.i18n import current, headings, say, say_word, translated
 from pledger.look.fork_drawing import fork_lines
+from pledger.protocol.invitation import invitation_to
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.node_name import fetch_name
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.reports.export import hand_out
 from pledger.workspace.store.download_notes import RecordFile
-from pledger.workspace.store.folder import Target, WorkspaceFolder, open_workspace
+from pledger.workspace.store.folder import WorkspaceFolder
 from pledger.workspace.store.outbox import OutboxEntry
-from pledger.workspace.sync.public_log import ask_agency, read_log
+from pledger.workspace.sync.public_log import PublicLog, ask_agency, read_log
 from pledger.workspace.sync.session import Session
 
 LAST_DEFAULT = 30
 LAST_MAX = 100_000
+_NOT_CHECKED = Sentence("Not checked: whether these entries are certified. For that, use pledger verify.")
+
+_ledger_option = click.option(
+    "--ledger",
+    type=ADDRESS,
+    metavar="ID|INVITATION",
+    help="The ledger id (64 hex digits) or an invitation; otherwise this computer's ledger.",
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -132,6 +140,7 @@ def show_command(session: Session, name: str) -> None:
         },
         _entry_line(stored),
         receipt.line if receipt else say("receipt   none yet; to send the entry, type: pledger outbox send"),
+        *([say(NODES_WORD)] if receipt else []),
         *earlier_lines(stored),
         *lines,
     )
@@ -173,7 +182,7 @@ def show_command(session: Session, name: str) -> None:
     help="How long to wait, in seconds.",
 )
 @click.option("--node", "url", help="The URL of the agency's node. Default: the workspace's node.")
-@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Default: the workspace's ledger.")
+@_ledger_option
 @home_option
 @passphrase_option
 def prove_command(
@@ -184,7 +193,7 @@ def prove_command(
     is_receipt: bool,
     timeout_s: float,
     url: str | None,
-    ledger_id: bytes | None,
+    ledger: str | None,
     home: Path,
     passphrase_file: Path | None,
 ) -> None:
@@ -201,9 +210,9 @@ def prove_command(
     ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
     may also be the output file.
     """
-    check_mode("is_receipt", own=("timeout_s", "url", "ledger_id"), shared=("name", "path", "home"))
+    check_mode("is_receipt", own=("timeout_s", "url", "ledger"), shared=("name", "path", "home"))
     if is_receipt:
-        save_receipt(name, path, timeout_s=timeout_s, url=url, ledger_id=ledger_id, home=home)
+        save_receipt(name, path, timeout_s=timeout_s, url=url, ledger=ledger, home=home)
     else:
         with open_session(home, passphrase_file) as session:
             _save_proof(session, name, path, for_family=for_family)
@@ -244,24 +253,19 @@ def _save_proof(session: Session, name: str, path: Path, *, for_family: bool) ->
                 path=path,
             )
         )
-    ledger_id = session.workspace.settings.ledger_id
-    url = session.workspace.settings.url
+    invitation = invitation_to(session.workspace.settings.url, session.workspace.rosters())
     output.show(
         {
             "file": str(path),
             "record": record.hash.hex(),
             "became": change_value(session, later),
             "signed": signed is not None,
-            "ledger_id": ledger_id,
+            "ledger_id": invitation.ledger_id.hex(),
+            "invitation": str(invitation),
             **receipt.value,
         },
         say("{path}: {kind}, record {record}", path=path, kind=record.kind, record=record.hash.hex()),
-        say(
-            "To check it, type: pledger verify {path} --log-keys {url} --ledger {ledger}",
-            path=path,
-            url=url,
-            ledger=ledger_id,
-        ),
+        say("To check it, type: pledger verify {path} --ledger {ledger}", path=path, ledger=invitation),
     )
 
 
@@ -296,27 +300,30 @@ def _ask_to_prove(session: Session, record: Record) -> str | None:
     help="How many entries to show.",
 )
 @click.option("--node", "url", metavar="URL", help="The URL of a node. Default: the workspace's node.")
-@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id. Required if you have no workspace.")
+@_ledger_option
 @home_option
 def log_command(
-    *, place: str | None, agency: str | None, last: int, url: str | None, ledger_id: bytes | None, home: Path
+    *, place: str | None, agency: str | None, last: int, url: str | None, ledger: str | None, home: Path
 ) -> None:
     """Show an agency's log as a table, from a node or a dossier. The log is checked while it is read."""
     if place is not None and url is not None:
         raise Usage("give a dossier or --node, not both")
-    with _connect(place or url, ledger_id, home) as (source, ledger), output.progress() as progress:
-        rosters = read_checked_rosters(source, ledger)
+    trust, place, node = find_ledger(place or url, ledger, home)
+    with open_source(place, node) as source, output.progress() as progress:
+        trusted = trust.require(source)
+        rosters = trusted.rosters
         agency = agency or _default_agency(source, rosters)
         names = sorted({name for roster in rosters for name in roster.agencies})
         if agency not in names:
             raise Usage(
                 "{agency} is not among the known agencies: {names}", agency=agency, names=", ".join(names)
             )
-        log = read_log(source, ledger, rosters, agency, progress)
+        log = read_log(source, trust.ledger_id, rosters, agency, progress)
         broken = log.broken()
         rows = [_leaf_row(log.authority, *leaf, broken.get(leaf[0])) for leaf in log.leaves(last)]
         drawing = list(fork_lines(fork_graph(log.agency.standing), current()))
         heading = _copy_heading(source, agency)
+        caveats = [*_fork_warnings(log), *trusted.caveats(), _NOT_CHECKED]
     state = log.state
     columns = ["era", "index", "received", "key_role", "author", "what", "problem"]
     value = {"origin": str(state.origin), "size": state.size, "root": state.tree.root().hex()}
@@ -331,7 +338,15 @@ def log_command(
     table = Table(columns=headings(columns), rows=lines, title=title)
     if drawing:
         drawing = ["", say("History of the log of {agency}", agency), *drawing]
-    output.show({**value, "entries": rows}, *heading, table, *drawing)
+    value |= {"entries": rows, "caveats": caveats}
+    output.show(value, *heading, table, *drawing, *map(translated, caveats))
+
+
+def _fork_warnings(log: PublicLog) -> Iterator[str]:
+    """Yield a warning if the log has an open fork, even if the source has only the evidence."""
+    log.agency.judge("leaf", {})
+    if any(problem.code == "log.forked" for problem in log.agency.problems()):
+        yield Sentence("Warning: this log has forked, and the table shows only one of its histories.")
 
 
 def _copy_heading(source: Source, agency: str) -> list[str]:
@@ -364,19 +379,6 @@ def _log_cell(row: dict[str, Any], name: str) -> object:
         case "what" if row.get("private"):
             return say("up to {count} private records", row["private"])
     return value
-
-
-@contextlib.contextmanager
-def _connect(place: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tuple[Source, bytes]]:
-    """Yield the files of a node or a dossier, and the ledger id. Both default to the workspace's values."""
-    node = None
-    if place is None or ledger_id is None:
-        target: Target = open_workspace(home).target()
-        node = None if place else target.node
-        place = place or target.url
-        ledger_id = ledger_id or target.ledger_id
-    with open_source(place, node) as source:
-        yield source, ledger_id
 
 
 def _default_agency(source: Source, rosters: Sequence[Roster]) -> str:

@@ -25,7 +25,7 @@ def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) 
     say("export", "--from", folder_with(before, tmp_path / "before"), "-o", copy)
     assert "has forked" in say("export", "--from", folder_with(after, tmp_path / "after"), "-o", copy, code=1)
     assert (copy / checkpoint).read_bytes() == before[checkpoint]
-    report = ask("verify", copy, "--ledger", ledger_id.hex(), "--level", "leaf", code=3)
+    report = ask("verify", copy, "--ledger", ledger_id.hex(), "--level", "leaf", code=8)
     assert {(problem["code"], problem["fault"]) for problem in report["problems"]} == {
         ("log.forked", "owner")
     }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -10,10 +11,11 @@ import pytest
 
 from ledger.records.credential import parse_award
 from node.admin.grants import open_agency
+from pledger.protocol.invitation import invitation_to
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import Clerk, exchange, grant
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import answer_to, grant_by_command, write_secret
+from tests.support.operator_commands import answer_to, grant_by_command, say, write_secret
 from tests.support.rest import at_rest
 from tests.support.town import AWARD, NAMES, Town
 
@@ -48,6 +50,18 @@ def test_show_says_certified_once_outbox_wait_has_said_so(town: Town) -> None:
     assert clerk.ask("prove", "--receipt", entry, "-o", town.folder / "waited.tlog-proof")["certified"]
     assert clerk.ask("show", entry)["receipt"]["certified"]
     assert words(clerk) == [True]
+
+
+def test_an_outsider_gets_a_receipt_by_an_invitation_that_the_node_fits(town: Town) -> None:
+    clerk = clerk_in(town)
+    clerk.enrol()
+    words = ("prove", "--receipt", clerk.entries()[0].entry_id.hex(), "-o", town.folder / "receipt")
+    invitation = invitation_to(town.district.url, clerk.workspace.rosters())
+    other = replace(invitation, roster_hash=bytes(32))
+    assert "named in the invitation" in say(*words, "--ledger", other, code=3)
+    assert not (town.folder / "receipt").exists()
+    said = say(*words, "--ledger", invitation)
+    assert "is certified" in said and "are the node's word" in said
 
 
 def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: Town) -> None:
