@@ -13,6 +13,7 @@ curl --fail --silent --show-error "$1/v1/entries/$2" >"$work/receipt"
 # The line "extra" of the receipt has the leaf: the entry as it stands in the log.
 sed -n 's/^extra //p' "$work/receipt" | base64 -d >"$work/leaf"
 
-# Proves that the log's key has signed a tree with this leaf. That the leaf is the entry ENTRY_ID,
-# and that its author had the right to sign it, only `pledger verify` checks.
+# Proves that the log's key has signed a tree with this leaf.
 proofbundle verify-proof "$work/receipt" --payload-file "$work/leaf" --log-vkey "$3"
+echo "Not checked: that the leaf is the entry $2, its author's rights, cosignatures, forks and stolen keys."
+echo "For these, use pledger verify."

@@ -120,9 +120,9 @@ def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
     marks = run(python, "changed_mark.py", cwd=program)
     assert sorted(marks.splitlines()) == ["Art and Design: 9", "History: 7"]
     ledger_id = clerk.workspace.settings.ledger_id
-    assert run(python, "audit.py", url, ledger_id, cwd=program).endswith("\nverified\n")
+    assert run(python, "audit.py", url, ledger_id, cwd=program).endswith("\nself-signed\n")
     check = ("sh", "check_receipt.sh", url, entry.removeprefix("entry "))
-    run(*check, format_vkey(clerk.agency.verifier), cwd=program)
+    assert "Not checked: " in run(*check, format_vkey(clerk.agency.verifier), cwd=program)
     with pytest.raises(AssertionError, match="FAIL"):
         run(
             *check, format_vkey(verifier_of(clerk.agency.verifier.name, clerk.signer.public_key)), cwd=program
