@@ -216,8 +216,7 @@ def _check_policy(claim: Claim, policy: Policy, ledger_id: bytes, level: Level |
     check_note(receipt.note, [policy.logs[str(receipt.origin)]])
     if claim.award is not None:
         raise MissingData(
-            "a policy file does not contain the key that signs awards: pass a dossier or a node's address "
-            "to --log-keys"
+            "a policy file does not contain the key that signs awards: verify the award without a policy"
         )
     if level == "certified" and policy.quorum == NO_QUORUM:
         raise MissingData("the policy requires no cosignature, so it certifies nothing")
