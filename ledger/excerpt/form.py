@@ -30,20 +30,22 @@ class Question(ListForm, frozen=True, kw_only=True):
     """Empty for the agency whose log has the first entry."""
     entries: Annotated[tuple[Hash, ...], bounded(0, WANTED_MAX)] = ()
     places: Annotated[tuple[Place, ...], bounded(0, WANTED_MAX)] = ()
-    sizes: Annotated[tuple[Positive, ...], bounded(0, WANTED_MAX)] = ()
+    sizes: Annotated[tuple[Positive, ...], bounded(0, 2 * WANTED_MAX)] = ()
     """The asker holds states of these sizes, and wants to compare their roots with the log's."""
     trusted_version: Positive = 1
     """The asker trusts this roster version, and so needs only the transitions into later ones."""
     known_cards: Annotated[tuple[Hash, ...], bounded(0, AGENCIES_MAX)] = ()
     """The record hashes of cosigners' cards that the asker has already."""
 
-    def from_reader(self, trusted_version: int, known_cards: Iterable[bytes] = ()) -> Question:
-        """Return the same question from a reader who trusts a roster version, and has some cards."""
+    def from_reader(
+        self, trusted_version: int, known_cards: Iterable[bytes] = (), sizes: Iterable[int] = ()
+    ) -> Question:
+        """Return the same question from a reader who trusts a roster version, and has cards and states."""
         return Question(
             agency=self.agency,
             entries=self.entries,
             places=self.places,
-            sizes=self.sizes,
+            sizes=tuple(sorted({*self.sizes, *sizes})),
             trusted_version=trusted_version,
             known_cards=tuple(known_cards),
         )

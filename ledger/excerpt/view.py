@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from ledger.errors import MissingData, VerificationError
+from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.excerpt.form import Excerpt, Question, ShownBranch, ShownLeaf, compared_states, root_sizes
 from ledger.forks.branches import START
 from ledger.forks.evidence import check_evidence, parse_evidence
@@ -77,6 +77,8 @@ class _Branch:
         """Check a branch that may continue an ``earlier`` branch; raise a `LedgerError` if it is false."""
         claimed = read_claim(shown.checkpoint)
         self.head = Head(parse_origin(claimed.origin).era, claimed.size, claimed.root)
+        if any(branch.head == self.head for branch in earlier):
+            raise Malformed("the excerpt repeats a branch")
         if not shown.leaves or shown.leaves[0].index != 0:
             raise MissingData(_INCOMPLETE)
         opening = parse_leaf(shown.leaves[0].raw)
@@ -90,7 +92,7 @@ class _Branch:
             self._add(leaf)
         key = log_key_of(self._states[1])
         assert key is not None, "a valid opening has a card"
-        open_checkpoint(shown.checkpoint, key)
+        _, self.checkpoint = open_checkpoint(shown.checkpoint, key)
         self._log_key = key.public_key
 
         self.roots = {1: opening.hash, self.head.size: self.head.root}
@@ -200,25 +202,27 @@ class LogView:
         }
 
     @cached_property
-    def confirmation(self) -> Confirmation | None:
-        """The confirmation that reaches furthest. A vote is part of the rosters, and so never retires."""
+    def valid_confirmations(self) -> list[Confirmation]:
+        """Those that have not retired, the furthest first. A vote never retires."""
         valid = (
             one for one in self.confirmations if not (one.cosigners and self.ledger.is_retired(one.roster))
         )
-        return max(valid, key=lambda one: one.end, default=None)
+        return sorted(valid, key=lambda one: one.end, reverse=True)
+
+    @property
+    def checkpoint(self) -> Note:
+        """The owner's checkpoint of the branch on which the log ends."""
+        assert self.standing.log is not None, "an excerpt without a log is refused"
+        return self.standing.log.reader.checkpoint
 
     @property
     def confirmed_end(self) -> Place:
         """The first place that no other agency has confirmed."""
-        return self.confirmation.end if self.confirmation else Place(1, 0)
+        return self.valid_confirmations[0].end if self.valid_confirmations else Place(1, 0)
 
     def origin(self, era: int) -> Origin:
         """Return the name of the log in an era."""
         return replace(self.authority.origin, era=era)
-
-    def confirms(self, entry_id: bytes) -> bool:
-        """Return whether other agencies have signed for one of `entries`."""
-        return self.entries[entry_id].place < self.confirmed_end
 
     def last_place_of(self, size: int, root: bytes) -> Place | None:
         """Return the place of the last leaf of a state, if that is shown to lie on the log in any era."""
@@ -240,14 +244,18 @@ class LogView:
         named = {(line.name, line.key_id) for line in note.lines}
         return [key for key in keys if (key.name, key.key_id) in named]
 
-    def is_forked_by(self, note: Note) -> bool:
-        """Return whether the log's key has signed a checkpoint that contradicts an unrepaired era."""
-        head = head_in(note)
-        roots = {
-            branch.reader.root_at(head.size) for branch in self.standing.live if branch.head.era == head.era
-        }
-        is_refuted = any(roots) and head.root not in roots
-        return is_refuted and not self.standing.is_repaired(head.era) and self.has_signed(note)
+    def refutes(self, head: Head) -> bool:
+        """Return whether an era that is not repaired is shown to have only other roots at a state's size."""
+        roots = self._roots.get((head.era, head.size), ())
+        return bool(roots) and head.root not in roots and not self.standing.is_repaired(head.era)
+
+    @cached_property
+    def _roots(self) -> dict[tuple[int, int], set[bytes]]:
+        roots: dict[tuple[int, int], set[bytes]] = {}
+        for branch in self.standing.live:
+            for size, root in branch.reader.roots.items():
+                roots.setdefault((branch.head.era, size), set()).add(root)
+        return roots
 
     def problem(self, era: int, rule: str) -> LogProblem:
         """Return the problem that an era has two histories."""
@@ -302,6 +310,8 @@ def check_excerpt(
         authority=standing.state.authority,
         confirmations=list(_confirmations(ledger, standing, certificates)),
     )
+    if not question.agency and question.entries[0] not in view.entries:  # only the entry names the right log
+        raise MissingData("the log or the entry is not there")
     return replace(view, problems=list(_open_forks(view, excerpt.evidence, unexplained)))
 
 
@@ -333,5 +343,6 @@ def _open_forks(
         check_evidence(piece, standing.suspects(origin.era))
         eras.add(origin.era)
     yield from (view.problem(era, "log.forked") for era in sorted(eras))
-    for note in filter(view.is_forked_by, unexplained):
-        yield view.problem(head_in(note).era, "log.unexplained")
+    for note in unexplained:
+        if view.refutes(head_in(note)) and view.has_signed(note):
+            yield view.problem(head_in(note).era, "log.unexplained")

@@ -11,9 +11,10 @@ from dataclasses import dataclass, replace
 from ledger.crypto import VerifyMany
 from ledger.entry import Entry
 from ledger.errors import Malformed, MissingData, Refused, VerificationError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.cut import agency_with, cut_excerpt
 from ledger.excerpt.form import Question
-from ledger.excerpt.view import Informant, LogView, check_excerpt
+from ledger.excerpt.view import Informant, check_excerpt
 from ledger.forks.standing import Standing
 from ledger.governance.quorum import head_in
 from ledger.log.layout import PieceKind
@@ -23,22 +24,8 @@ from ledger.tlog.note import Note
 from ledger.verify.agency import AgencyVerifier, witnesses_of
 from ledger.verify.ledger import certify_alone, open_agencies
 from ledger.verify.log import LogVerifier
-from ledger.verify.report import LogProblem, file_problem
+from ledger.verify.report import file_problem
 from ledger.verify.trust import TrustedSource
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Answers:
-    """What all informants have proven about an agency's log."""
-
-    ledger: TrustedSource
-    views: Sequence[LogView] = ()
-    problems: Sequence[LogProblem] = ()
-    """Why a whole log has given no view."""
-    warnings: Sequence[str] = ()
-    """The warnings about a whole log."""
-    silent: Sequence[str] = ()
-    """Why each node that was asked in vain has given no view."""
 
 
 def read_whole(

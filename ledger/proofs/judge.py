@@ -14,11 +14,11 @@ from dataclasses import dataclass
 
 from ledger.days import day_of
 from ledger.errors import Malformed, VerificationError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.view import Confirmation, Informant, LoggedLeaf, LogView
-from ledger.excerpt.whole import Answers
 from ledger.governance.authorization import Span, grants_on, theft_of, void_span
 from ledger.governance.roster import Roster
-from ledger.origin import Origin, Place, parse_origin
+from ledger.origin import Origin, Place
 from ledger.proofs.award import check_award
 from ledger.proofs.claim import Claim, ClaimedLeaf
 from ledger.proofs.record_proof import RecordProof
@@ -28,6 +28,7 @@ from ledger.sentence import Sentence, joined
 from ledger.verify.report import DISPUTED, Level, LogProblem, file_problem
 from ledger.verify.trust import retired_text
 
+UNKNOWN_KEY = Sentence("no node shows that the agency has the key that signed this file")
 _NOT_SIGNED = Sentence("the log's key has not signed the checkpoint in this file")
 
 
@@ -57,51 +58,33 @@ def judge(claim: Claim, answers: Answers, level: Level) -> ProvenRecord | list[L
     if claim.receipt and claim.receipt.leaf.header.ledger_id != answers.ledger.ledger_id:
         signed_for = claim.receipt.leaf.header.ledger_id.hex()
         return [_false(Sentence("the entry was signed for another ledger, {ledger_id}", signed_for))]
-    settled_era = max((view.confirmed_end.era for view in answers.views), default=1)
-    problems = [*answers.problems, *_log_problems(claim, answers.views, settled_era)]
-    showing = [
-        view
-        for view in answers.views
-        if claim.entry_id in view.entries and _counts(view, view.entries[claim.entry_id].place, settled_era)
-    ]
+    problems = list(answers.log_problems)
+    if claim.receipt:
+        problems += answers.forks_by(claim.receipt.note, claim.receipt.head)
+    showing = answers.showing(claim.entry_id)
     if not showing:
-        return [*problems, *_absence(claim, answers.views, problems)]
+        return [*problems, *_absence(claim, answers.whole, problems)]
 
-    view = max(showing, key=lambda view: (view.confirms(claim.entry_id), view.confirmed_end))
+    confirming = [view for view in showing if answers.confirmation_of(view, claim.entry_id)]
+    view = max(confirming or showing, key=lambda view: view.confirmed_end)
     logged = view.entries[claim.entry_id]
-    is_confirmed = view.confirms(claim.entry_id)
-    problems += _false_parts(claim, view, logged)
-    problems += _theft(logged, showing, settled_era, is_confirmed=is_confirmed)
-    if level == "certified" and not is_confirmed:
+    problems += _false_checkpoint(claim.receipt, logged, showing)
+    problems += _false_record(claim, logged, answers)
+    problems += _theft(logged, answers, showing, confirming)
+    if level == "certified" and not confirming:
         problems.append(_uncertified(view, logged.place))
     return problems or ProvenRecord(
         view=view,
         logged=logged,
         record=claim.record,
-        confirmation=view.confirmation if is_confirmed else None,
+        confirmation=answers.confirmation_of(view, claim.entry_id),
         informants=list(dict.fromkeys(view.informant for view in showing)),
         is_revoked=any(logged.author.key in view.authority.revoked for view in showing),
     )
 
 
-def _counts(view: LogView, place: Place, settled_era: int) -> bool:
-    """Return whether to believe a leaf. Old keys can add to an era that a certified repair has closed."""
-    return place < view.confirmed_end or view.confirmed_end.era == settled_era
-
-
-def _log_problems(claim: Claim, views: Sequence[LogView], settled_era: int) -> Iterator[LogProblem]:
-    """Yield what the informants prove against the log, unless another one proves a later repair."""
-    for view in views:
-        problems = list(view.problems)
-        if claim.receipt and view.is_forked_by(claim.receipt.note):
-            problems.append(view.problem(claim.receipt.head.era, "log.forked"))
-        is_outdated = view.confirmed_end.era < settled_era and not view.standing.contradicted
-        yield from (one for one in problems if not is_outdated or parse_origin(one.log).era >= settled_era)
-
-
-def _absence(claim: Claim, views: Sequence[LogView], known: Sequence[LogProblem]) -> Iterator[LogProblem]:
+def _absence(claim: Claim, whole: LogView | None, known: Sequence[LogProblem]) -> Iterator[LogProblem]:
     """Yield why no informant shows an entry. Only a whole log can prove that it is absent."""
-    whole = next((view for view in views if view.informant.last_day is not None), None)
     if whole is None or claim.receipt is None:
         if not known:
             yield file_problem("log.missing", Sentence("no node proves that the entry is in the log"))
@@ -120,20 +103,28 @@ def _absence(claim: Claim, views: Sequence[LogView], known: Sequence[LogProblem]
         yield file_problem("log.missing", Sentence("your copy of the log ends before this entry"))
 
 
-def _false_parts(claim: Claim, view: LogView, logged: LoggedLeaf) -> Iterator[LogProblem]:
-    """Yield what is false in the file around a logged entry."""
-    if (
-        claim.receipt
-        and not view.has_signed(claim.receipt.note)
-        and not _may_be_of_rival(claim.receipt, logged, view)
-    ):
+def _false_checkpoint(
+    receipt: ClaimedLeaf | None, logged: LoggedLeaf, views: Sequence[LogView]
+) -> Iterator[LogProblem]:
+    """Yield a problem unless the log's key has signed the checkpoint in the file."""
+    if receipt is None or any(view.has_signed(receipt.note) for view in views):
+        return
+    if all(view.standing.last_era < receipt.origin.era for view in views):
+        yield file_problem("log.missing", Sentence("no source has the log {origin}", receipt.origin))
+    elif not all(_may_be_of_rival(receipt, logged, view) for view in views):
         yield _false(_NOT_SIGNED)
+
+
+def _false_record(claim: Claim, logged: LoggedLeaf, answers: Answers) -> Iterator[LogProblem]:
+    """Yield what is false in the record of a logged entry, or in the award around it."""
+    rosters = answers.ledger.rosters
     try:
         if claim.record:
-            _check_kind(claim.record, logged, view.ledger.rosters, is_award=claim.award is not None)
-        if claim.award:
-            keys = [key for key, use in view.authority.uses.items() if use == "system"]
-            check_award(claim.award, keys, view.ledger.rosters)
+            _check_kind(claim.record, logged, rosters, is_award=claim.award is not None)
+        if claim.award and not answers.whole and not any(map(claim.award.names, answers.system_keys)):
+            yield file_problem("log.missing", UNKNOWN_KEY)
+        elif claim.award:
+            check_award(claim.award, answers.system_keys, rosters)
     except (Malformed, VerificationError) as error:
         yield _false(str(error))
 
@@ -173,21 +164,26 @@ def _check_kind(
 
 
 def _theft(
-    logged: LoggedLeaf, views: Sequence[LogView], settled_era: int, *, is_confirmed: bool
+    logged: LoggedLeaf, answers: Answers, showing: Sequence[LogView], confirming: Sequence[LogView]
 ) -> Iterator[LogProblem]:
     """Yield a problem if the agency has reported that a thief had the author's key, or gave it its rights."""
     key = logged.author.key
-    # One informant could leave out a valid grant, and show only a void one.
-    grants = {one for view in views for one in grants_on(view.authority, key, logged.leaf.day, logged.place)}
-    for view in views:
+    # One informant could leave out a valid grant, and show only a void one. But the log's key can put a void
+    # grant at a valid place of an uncertified history.
+    grants = {
+        one
+        for view in confirming or showing
+        for one in grants_on(view.authority, key, logged.leaf.day, logged.place)
+    }
+    for view in showing:
         voided = [void_span(view.authority, grant.author, grant.place) for grant in grants]
         theft = theft_of(view.authority, key, logged.place)
         report = theft or (
             max(filter(None, voided), key=lambda span: span.end) if voided and all(voided) else None
         )
-        if report is None or not _counts(view, report.end, settled_era):
+        if report is None or not answers.counts(view, report.end):
             continue
-        if not is_confirmed:
+        if not confirming:
             yield _false(Sentence("the record was signed with a stolen key"))
             return
         sentences = [
@@ -215,7 +211,8 @@ def _report_text(view: LogView, report: Span, *, is_own_key: bool) -> str:
 
 
 def _uncertified(view: LogView, place: Place) -> LogProblem:
-    retired = next((one.roster for one in view.confirmations if place < one.end), None)
+    rosters = (one.roster for one in view.confirmations if place < one.end)
+    retired = next(filter(view.ledger.is_retired, rosters), None)
     waiting = Sentence(
         "entry {index} of {origin} is not certified yet", index=place.index, origin=view.origin(place.era)
     )

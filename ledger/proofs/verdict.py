@@ -8,9 +8,9 @@ from typing import Any
 
 from ledger.days import day_of
 from ledger.errors import LaterLeaf, LedgerError, MissingData, VerificationError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import WANTED_MAX, Question
 from ledger.excerpt.view import Informant, LogView
-from ledger.excerpt.whole import Answers
 from ledger.forks.evidence import Fork, accused_key
 from ledger.origin import Place
 from ledger.proofs.claim import Claim
@@ -174,7 +174,7 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
     problems = [*report.problems, *_unproven_texts(files.values(), answers)]
     try:
         checked = {name: _proven_file(file, answers) for name, file in files.items()}
-    except VerificationError as error:
+    except (MissingData, VerificationError) as error:
         return replace(report, problems=(*problems, problem_of(error)), proven=())
     proven = {name: file for name, file in checked.items() if file is not None}
     convicted = convictions(proven, answers.ledger.rosters)
@@ -248,7 +248,7 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
     report = with_rosters(report, ledger)
     views = [one.view for one in proven] or answers.views
     if views:
-        report = _with_log(report, max(views, key=lambda view: view.confirmed_end))
+        report = _with_log(report, max(views, key=lambda view: view.confirmed_end), answers.views)
     return _with_proven(report, proven) if proven else report
 
 
@@ -265,7 +265,7 @@ def _with_proven(report: FileReport, proven: Sequence[ProvenRecord]) -> FileRepo
     )
 
 
-def _with_log(report: FileReport, view: LogView) -> FileReport:
+def _with_log(report: FileReport, view: LogView, others: Sequence[LogView]) -> FileReport:
     end = view.standing.end
     origin = view.origin(end.era)
     certified_size = view.confirmed_end.index if view.confirmed_end.era == end.era else 0
@@ -279,7 +279,7 @@ def _with_log(report: FileReport, view: LogView) -> FileReport:
     )
     lost = (
         VotedAway(origin=str(view.origin(head.era)), size=head.size, root=head.root)
-        for head in view.standing.voted_away
+        for head in dict.fromkeys(head for other in others for head in other.standing.voted_away)
     )
     return replace(report, logs=(line,), repairs=tuple(view.repairs()), voted_away=tuple(lost))
 
@@ -301,4 +301,4 @@ def _proven_file(saved: SavedRecords, answers: Answers) -> ProvenFile | None:
     """Return a file if the log confirms its records and its inventory. The node's own signatures suffice."""
     results = {name: judge(claim, answers, "leaf") for name, claim in saved.claims.items()}
     proven = {name: result for name, result in results.items() if isinstance(result, ProvenRecord)}
-    return check_inventory(saved, proven, answers.views) if len(proven) == len(results) else None
+    return check_inventory(saved, proven, answers) if len(proven) == len(results) else None

@@ -101,12 +101,15 @@ class SignedAward:
     key_id: str
     signature: bytes
 
+    def names(self, public_key: bytes) -> bool:
+        """Return whether the file claims to be signed by this key."""
+        return self.key_id == key_id(self.award.issuer, public_key)
+
     def is_signed_by(self, public_key: bytes) -> bool:
         """Return whether the file names this key, and has its signature."""
         award = self.award
         message = _message(_proof_options(self.key_id, award.valid_from), award_document(award))
-        is_named = self.key_id == key_id(award.issuer, public_key)
-        return is_named and is_signature(public_key, message, self.signature)
+        return self.names(public_key) and is_signature(public_key, message, self.signature)
 
 
 def award_document(award: Award) -> Document:

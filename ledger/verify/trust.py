@@ -76,6 +76,8 @@ class Trust:
     """The node that the invitation or the folder names. It is asked, but not trusted."""
     own_rosters: Sequence[Roster] = ()
     """All versions up to the trusted one, if they come from the user's own folder."""
+    own_agency: str | None = None
+    """The agency of that folder, whose node is at ``url``."""
 
     def read(self, source: Source) -> tuple[list[Roster], list[Violation]]:
         """Return the source's valid versions as `read_rosters` does, but none if the source is refused."""
@@ -119,9 +121,15 @@ def trust_in_version(ledger_id: bytes, roster_hash: bytes, url: str) -> Trust:
     return Trust(ledger_id=ledger_id, roster_hash=roster_hash, url=url)
 
 
-def trust_in_own(rosters: Sequence[Roster], url: str) -> Trust:
+def trust_in_own(rosters: Sequence[Roster], url: str, agency: str | None = None) -> Trust:
     """Return the trust in the newest of the roster versions in a workspace or an agency's folder."""
-    return Trust(ledger_id=rosters[0].hash, roster_hash=rosters[-1].hash, url=url, own_rosters=rosters)
+    return Trust(
+        ledger_id=rosters[0].hash,
+        roster_hash=rosters[-1].hash,
+        url=url,
+        own_rosters=rosters,
+        own_agency=agency,
+    )
 
 
 def retired_text(old: Roster) -> str:

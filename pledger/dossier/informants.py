@@ -10,10 +10,11 @@ import random
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ledger.errors import LedgerError, Violation
+from ledger.errors import LedgerError, MissingData, Violation
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import Question
 from ledger.excerpt.view import Informant, check_excerpt
-from ledger.excerpt.whole import Answers, read_whole
+from ledger.excerpt.whole import read_whole
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import parse_card_entries
 from ledger.sentence import Sentence
@@ -42,6 +43,7 @@ class Inquiry:
     place: str
     """A dossier, a folder or an address."""
     questions: Sequence[Question]
+    needs_certificate: bool = True
     receipts: Collection[Note] = ()
     networks: Sequence[Network] = ()
     """The private networks in which other agencies' nodes may be asked."""
@@ -88,7 +90,7 @@ class _Round:
     def __init__(self, inquiry: Inquiry, ledger: TrustedSource, first: NodeName, card_entries: bytes) -> None:
         self._inquiry = inquiry
         self._ledger = ledger
-        self._claimed_agency = first.agency
+        self._damaged: Answers | None = None
         self._answers = Answers(ledger=ledger)
         self._cards: Mapping[str, SignedCard] = {}
         try:
@@ -96,11 +98,9 @@ class _Round:
         except LedgerError as error:  # the roster has addresses too
             self._note_silence(inquiry.place, error)
         place = inquiry.place
-        self._is_own = bool(inquiry.trust.own_rosters) and place == inquiry.trust.url
-        is_named = first.agency in ledger.rosters[-1].agencies and (
-            self._is_own or place.rstrip("/") in self._addresses(first.agency)
-        )
-        self._first = Informant(place, first.agency if is_named else None)
+        self._own_agency = inquiry.trust.own_agency if place == inquiry.trust.url else None
+        is_named = place.rstrip("/") in self._addresses(first.agency)  # a node can give itself any name
+        self._first = Informant(place, self._own_agency or (first.agency if is_named else None))
 
     def run(self) -> Answers:
         """Return what the nodes have proven; nothing but the rosters as soon as a node has later ones."""
@@ -116,7 +116,7 @@ class _Round:
                 self._note_silence(informant.place, error)
             if self._has_enough():
                 break
-        return self._answers
+        return self._answers if self._answers.views else self._damaged or self._answers
 
     def _informants(self) -> list[Informant]:
         """Return the user's node and some others, each at one of its addresses, in the order of asking."""
@@ -130,7 +130,7 @@ class _Round:
         ]
         ranked.sort(key=lambda pair: (pair[1].agency == issuer, pair[0]))
         others = [informant for _, informant in ranked[:TRIES_MAX]]
-        is_last = self._claimed_agency == issuer and not self._is_own
+        is_last = self._first.agency in (issuer, None) and not self._own_agency
         return [*others, self._first] if is_last else [self._first, *others]
 
     def _addresses(self, agency: str) -> list[str]:
@@ -142,9 +142,10 @@ class _Round:
     def _has_enough(self) -> bool:
         """Return whether two agencies have shown each entry, and one of them its certificate."""
         for entry_id in (name for question in self._inquiry.questions for name in question.entries):
-            views = [view for view in self._answers.views if entry_id in view.entries]
+            views = self._answers.showing(entry_id)
             agencies = {view.informant.agency for view in views} - {None}
-            if len(agencies) < AGENCIES_WANTED or not any(view.confirms(entry_id) for view in views):
+            is_confirmed = any(self._answers.confirmation_of(view, entry_id) for view in views)
+            if len(agencies) < AGENCIES_WANTED or (self._inquiry.needs_certificate and not is_confirmed):
                 return False
         return True
 
@@ -165,8 +166,11 @@ class _Round:
     def _ask(self, ledger: TrustedSource, informant: Informant) -> None:
         assert isinstance(ledger.source, HttpSource)
         cards = list(self._cards.values())
+        ends = {
+            view.informant: view.standing.end.size for view in self._answers.views
+        }  # to compare the nodes
         for bare in self._inquiry.questions:
-            question = bare.from_reader(ledger.trusted.version, [card.hash for card in cards])
+            question = bare.from_reader(ledger.trusted.version, [card.hash for card in cards], ends.values())
             excerpt = ledger.source.client.run(fetch_excerpt(question))
             if excerpt is None:
                 self._read_old_node(informant)
@@ -179,6 +183,9 @@ class _Round:
         if informant is not self._first:
             raise Unreachable("this node is too old to prove a single entry")
         whole = _read_whole(self._inquiry, self._ledger, informant)
+        if damage := next((one for one in whole.log_problems if one.fault == "bundle"), None):
+            self._damaged = whole  # any node can serve junk, so it counts only if no other node answers
+            raise MissingData(damage.text)
         self._answers = replace(
             whole, views=[*self._answers.views, *whole.views], silent=self._answers.silent
         )

@@ -11,7 +11,7 @@ from typing import BinaryIO
 from ledger import crypto
 from ledger.entry import Entry, public_hash, records_root
 from ledger.errors import Malformed, MissingData, VerificationError, Violation
-from ledger.excerpt.whole import Answers
+from ledger.excerpt.answers import Answers
 from ledger.forks.evidence import Fork, check_evidence, parse_evidence
 from ledger.governance.roster import Roster, parse_roster
 from ledger.proofs.claim import Claim, claim_of_id, parse_claim
@@ -140,6 +140,7 @@ class SingleVerifier:
             trust=self.trust,
             place=self.place,
             questions=questions_about(claims, files),
+            needs_certificate=self.level != "leaf",
             receipts={claim.receipt.note for claim in claims if claim.receipt},
             networks=self.networks,
         )

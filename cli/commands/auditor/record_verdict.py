@@ -73,7 +73,7 @@ def verify_record(
     name, stored = _find(session, prefix)
     names = _record_hashes(stored) if name == stored.entry_id else [name]
     url = session.workspace.target().url
-    trust = trust_in_own(session.workspace.rosters(), url)
+    trust = trust_in_own(session.workspace.rosters(), url, session.workspace.settings.agency)
     report = _verify(
         session, stored, names, SingleVerifier(trust=trust, place=url, level=level, networks=networks)
     )
