@@ -14,21 +14,31 @@ Each attempt is judged by what has happened up to its ``yield``.
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
+from types import ModuleType
+from typing import TypeAlias
 
 from tests.forger.attempt import Attempts
-from tests.forger.stories import eras, families, kinds, records, rosters, thefts
+from tests.forger.stories import eras, families, kinds, records, rosters, thefts, unmended
 
-STORIES: Mapping[str, Callable[[], Attempts]] = {
-    name: story
-    for module in (records, kinds, thefts, eras, rosters, families)
-    for name, story in inspect.getmembers(module, inspect.isgeneratorfunction)
-    if not name.startswith("_")
-}
+Story: TypeAlias = Callable[[], Attempts]
 
 
-def tell(story: Callable[[], Attempts]) -> Attempts:
+def _stories_in(*modules: ModuleType) -> dict[str, Story]:
+    return {
+        name: story
+        for module in modules
+        for name, story in inspect.getmembers(module, inspect.isgeneratorfunction)
+        if not name.startswith("_")
+    }
+
+
+STORIES = _stories_in(records, kinds, thefts, eras, rosters, families)
+UNMENDED = _stories_in(unmended)
+
+
+def tell(story: Story) -> Attempts:
     """Yield a story's attempts, each named by its number and by the line that has made it."""
     attempts = story()
     for number, attempt in enumerate(attempts, 1):

@@ -31,6 +31,7 @@ from tests.forger.servers import Node, branch_of, liar
 from tests.support.forked_logs import cut, dishonest, era_after, nothing, reopened, replace_root
 from tests.support.ledger_files import evidence_of
 from tests.support.memory_ledger import Files, Log, record
+from tests.support.record_proofs import receipt
 
 
 def _fork(scene: Scene) -> tuple[Entered, Files]:
@@ -58,10 +59,20 @@ def a_fork_is_open() -> Attempts:
     unexplained = {"log/district/1/unexplained/0": aside.log.checkpoint()}
     yield from scene.both_ways(aside.proof(), quiet, FORKED)
     yield scene.attempt(won.proof(), [Node(quiet)], VERIFIED, says=ONE_NODE)
+    rootless = liar(scene.world, with_fields(branch_of(scene.log), roots=[]))
+    yield scene.attempt(won.proof(), [rootless], INCOMPLETE)
     yield from scene.beside(won.proof(), Node(quiet), quiet | evidence, FORKED)
     yield from scene.both_ways(won.proof(), quiet | unexplained, INCOMPLETE)
     yield from scene.both_ways(won.proof(), quiet | branch, FORKED)
     yield from scene.both_ways(won.proof(), quiet | branch | evidence, FORKED)
+
+
+def a_node_answers_an_id_with_another_agencys_fork() -> Attempts:
+    scene = Scene()
+    of_sport = scene.record(log=scene.world.logs["sport"])
+    aside, _ = _fork(scene)
+    node = liar(scene.world, branch_of(scene.log), branch_of(aside.log))
+    yield from scene.beside(of_sport.entry_id, node, scene.publish(), VERIFIED)
 
 
 def a_node_invents_a_fork() -> Attempts:
@@ -81,6 +92,7 @@ def a_node_invents_a_fork() -> Attempts:
         liar(world, true, evidence=[evidence_of(*fakes)]),
         liar(world, true, unexplained=[fakes[0].checkpoint()]),
         liar(world, true, unexplained=[world.logs["sport"].checkpoint()]),
+        liar(world, true, unexplained=[won.receipt.checkpoint]),
         liar(world, true, branch_of(fakes[0])),
         liar(world, with_fields(true, roots=false_roots)),
         liar(world, with_fields(true, roots=[], certificates=[]), shorter),
@@ -154,10 +166,20 @@ def a_repair_drops_a_certified_branch() -> Attempts:
 def a_moved_entry_gets_a_false_receipt() -> Attempts:
     scene = Scene()
     moved, branch = _fork(scene)
-    dossier = zipped(scene.publish(_repair(scene.log, moved.log)) | branch)
+    second = _repair(scene.log, moved.log)
+    dossier = zipped(scene.publish(second) | branch)
     true = moved.receipt.checkpoint
     for checkpoint in (with_signatures_of(true, scene.log.checkpoint()), true.replace(b"test/", b"other/")):
         yield scene.attempt(moved.with_receipt(checkpoint=checkpoint).proof(), dossier, FAILED)
+
+
+def a_node_knows_a_moved_entry_but_not_the_repair() -> Attempts:
+    scene = Scene()
+    aside, _ = _fork(scene)
+    moved = replace(aside, receipt=receipt(_repair(scene.log, aside.log), 1))
+    yield scene.attempt(
+        moved.proof(), [liar(scene.world, branch_of(aside.log))], INCOMPLETE, says="no source has"
+    )
 
 
 def a_record_is_moved_from_a_rival_opening() -> Attempts:

@@ -26,6 +26,7 @@ from tests.forger.files import (
     forge,
     govern,
     prize,
+    saved,
     with_signatures_of,
     zipped,
 )
@@ -47,7 +48,7 @@ def a_record_awaits_its_certificate() -> Attempts:
     yield from scene.both_ways(won.proof(), waiting, INCOMPLETE)
     yield from scene.both_ways(won.proof(), waiting, VERIFIED, more=["--level", "leaf"])
     scene.record()
-    yield from scene.beside(won.proof(), Node(waiting), scene.publish(), VERIFIED)
+    yield from scene.beside(won.proof(), Node(waiting), scene.publish(), VERIFIED, says="by centre and sport")
     yield from scene.both_ways(won.entry_id, scene.publish(), VERIFIED)
     yield from scene.both_ways(won.proof(), scene.publish(), VERIFIED)
 
@@ -58,7 +59,8 @@ def a_node_withholds_a_record() -> Attempts:
     files = scene.publish()
     hiding = liar(scene.world, branch_of(scene.log, without=[won.receipt.index]))
     empty = liar(scene.world, with_fields(branch_of(scene.log), leaves=[]))
-    for node in (hiding, empty, Node(files, b"junk")):
+    repeating = liar(scene.world, branch_of(scene.log), branch_of(scene.log))
+    for node in (hiding, empty, repeating, Node(files, b"junk")):
         yield scene.attempt(won.proof(), [node], INCOMPLETE)
         yield scene.attempt(won.proof(), [node, Node(files)], VERIFIED, says=ONE_NODE)
     yield scene.attempt(won.entry_id, [liar(scene.world)], INCOMPLETE)
@@ -105,6 +107,7 @@ def a_clerk_and_a_node_pretend_that_a_record_is_logged() -> Attempts:
     fake = replace(cut(scene.log), log_key_name="stranger")
     invented = forge(fake)
     scene.record()
+    yield scene.attempt(invented.proof(), [Node(scene.publish())], INCOMPLETE)
     unsigned = branch_of(fake)
     swapped = with_fields(branch_of(scene.log), leaves=unsigned.leaves)
     for branch in (unsigned, swapped):
@@ -212,3 +215,13 @@ def a_log_repeats_an_entry_on_a_later_day() -> Attempts:
     scene.publish()
     node = liar(scene.world, branch_of(scene.log))
     yield scene.attempt(won.proof(), [node], VERIFIED, says="logged on 2026-09-04")
+
+
+def a_node_leaves_out_the_card_of_the_key_that_signed_a_file() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    card = govern(scene.log, scene.log.next_card(system_keys=(scene.log.key("system 2").public_key,)))
+    hiding = liar(scene.world, branch_of(scene.log, without=[card]))
+    for file in (won.award(by="system 2"), saved(scene.log, [won], by="system 2")):
+        yield from scene.beside(file, hiding, scene.publish(), VERIFIED)
+        yield scene.attempt(file, [hiding], INCOMPLETE)

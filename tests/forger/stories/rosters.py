@@ -5,7 +5,6 @@ from __future__ import annotations
 from ledger.governance.events import Revoke
 from ledger.origin import Place
 from tests.forger.attempt import (
-    DISPUTED,
     FAILED,
     FORKED,
     FOUNDERS,
@@ -120,7 +119,7 @@ def the_founder_shows_only_the_first_roster() -> Attempts:
 
 
 def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
-    """A known limit: until a repair replaces the log's key, such a report is taken for the agency's."""
+    """The fork is found only if the node with the shorter history is asked first."""
     scene = Scene(["district"])
     won = scene.record()
     fake = cut(scene.log)
@@ -129,8 +128,8 @@ def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
     certify(scene.log)
     govern(fake, Revoke(key=fake.key("clerk").public_key, suspect_from=Place(1, 0)), by="registrar")
     scene.truth.cheats.add("district")
-    scene.truth.stolen.add(won.entry_id)
-    yield from scene.beside(won.proof(), Node(tree(fake)), scene.publish(), DISPUTED)
+    yield scene.attempt(won.proof(), [Node(scene.publish()), Node(tree(fake))], None)
+    yield scene.attempt(won.proof(), [Node(tree(fake)), Node(scene.publish())], FORKED)
 
 
 def an_expelled_witness_certifies_an_award() -> Attempts:
@@ -175,3 +174,14 @@ def a_source_adds_a_roster_that_no_agency_has_signed() -> Attempts:
     }
     yield scene.attempt(won.proof(), zipped(files), FAILED)
     yield scene.attempt(won.proof(), [Node(scene.publish()), Node(files)], VERIFIED, says=ONE_NODE)
+
+
+def a_node_leaves_out_the_adopt_of_a_larger_roster() -> Attempts:
+    scene = Scene()
+    scene.vote(*SEVEN)
+    waiting = scene.record(is_certified=False)
+    files = scene.publish()
+    certify(scene.log, ALL)
+    hiding = liar(scene.world, branch_of(scene.log, without=[waiting.receipt.index - 1]))
+    yield from scene.beside(waiting.proof(), hiding, files, INCOMPLETE)
+    yield scene.attempt(waiting.proof(), [hiding], VERIFIED, limit=ONE_NODE)

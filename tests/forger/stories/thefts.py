@@ -23,8 +23,9 @@ from tests.forger.files import (
     zipped,
 )
 from tests.forger.scene import Scene
-from tests.forger.servers import branch_of, liar
+from tests.forger.servers import Node, branch_of, liar
 from tests.support.forked_logs import cut
+from tests.support.ledger_files import tree
 from tests.support.memory_ledger import DAY, Log, record
 
 
@@ -121,3 +122,44 @@ def a_node_invents_a_theft() -> Attempts:
     fake = cut(scene.log)
     govern(fake, Revoke(key=fake.key("clerk").public_key, suspect_from=Place(1, 0)), by="system")
     yield from scene.beside(won.proof(), liar(scene.world, branch_of(fake)), scene.publish(), VERIFIED)
+
+
+def a_replaced_registrar_reports_a_theft() -> Attempts:
+    """The log's key signs the report, and a node leaves out the card that has replaced the registrar."""
+    scene = Scene()
+    won = scene.record()
+    card = _replace_registrar(scene.log)
+    certify(scene.log)
+    fake = cut(scene.log)
+    govern(fake, Revoke(key=fake.key("clerk").public_key, suspect_from=Place(1, 0)), by="registrar")
+    scene.truth.note_published(fake)
+    hiding = liar(scene.world, branch_of(fake, without=[card]))
+    yield from scene.beside(won.proof(), hiding, scene.publish(), VERIFIED)
+
+
+def the_logs_key_takes_a_record_of_a_revoked_clerk() -> Attempts:
+    """The honest node lacks the entry, and so does not know whose revocation to show."""
+    scene = Scene()
+    revocation = govern(scene.log, Revoke(key=scene.log.key("clerk").public_key, suspect_from=None))
+    certify(scene.log)
+    fake = cut(scene.log)
+    proof = forge(fake).proof()
+    hiding = liar(scene.world, branch_of(fake, without=[revocation]))
+    yield from scene.beside(proof, hiding, scene.publish(), INCOMPLETE)
+    yield from scene.beside(
+        proof, hiding, scene.publish(), VERIFIED, more=["--level", "leaf"], limit=ONE_NODE
+    )
+
+
+def the_logs_key_puts_a_void_grant_at_an_earlier_place() -> Attempts:
+    scene = Scene()
+    fake = cut(scene.log)
+    scene.record()
+    for log in (fake, scene.log):
+        grant = govern(log, log.grant("thief"), by="registrar")
+        invented = forge(log, by="thief")
+    certify(scene.log)
+    _replace_registrar(scene.log, stolen_since=grant)
+    scene.truth.stolen.add(invented.entry_id)
+    scene.truth.cheats.add("district")
+    yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), DISPUTED)
