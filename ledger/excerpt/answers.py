@@ -1,20 +1,20 @@
-"""Compares what several informants have proven about one log.
+"""Joins what several informants have proven about one log.
 
-Each excerpt is true in itself, but may leave anything out. So nothing follows from what an informant does not
-show, and whatever one of them shows is held against all the others.
+Each excerpt is true in itself, but may leave anything out. So no view is preferred: their branches
+are merged by their hashes, and judged again as one log. A liar can then add only what is signed, and hide
+only what nobody else shows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ledger.excerpt.view import Confirmation, LogView
-from ledger.governance.authorization import PlacedCard
-from ledger.governance.quorum import head_in
-from ledger.origin import Head, Place, parse_origin
-from ledger.tlog.note import Note
+from ledger.excerpt.form import Question, root_sizes
+from ledger.excerpt.fragment import merged
+from ledger.excerpt.view import Informant, LogView, joined_view
+from ledger.origin import Head
 from ledger.verify.report import LogProblem
 from ledger.verify.trust import TrustedSource
 
@@ -29,80 +29,38 @@ class Answers:
     """Why a whole log has given no view."""
     warnings: Sequence[str] = ()
     """The warnings about a whole log."""
+    ask: Callable[[Question], LogView] | None = None
+    """Answers a further question from a whole log."""
     silent: Sequence[str] = ()
     """Why each node that was asked in vain has given no view."""
 
     @cached_property
-    def whole(self) -> LogView | None:
-        """A view of a log that was read whole. Only such a view proves that something is absent."""
-        return next((view for view in self.views if view.informant.last_day is not None), None)
+    def compared(self) -> list[LogView]:
+        """The views, without those of informants that have not shown how their log relates to the others."""
+        views = list(self.views)
+        while lacking := unshown_roots(views):
+            views = [view for view in views if all(view.informant != informant for informant, _ in lacking)]
+        return views
 
     @cached_property
-    def system_keys(self) -> set[bytes]:
-        """The system keys on all shown cards."""
-        return {key for view in self.views for key, use in view.authority.uses.items() if use == "system"}
+    def log(self) -> LogView | None:
+        """All that the informants prove together; None if none has answered."""
+        return joined_view(self.compared) if self.compared[1:] else next(iter(self.compared), None)
 
     @cached_property
-    def log_problems(self) -> list[LogProblem]:
-        """All that is proven against the log, also by one informant's checkpoint against another's."""
-        found = [one for view in self.views for one in view.problems if self._is_open(view, one)]
-        for note in dict.fromkeys(view.checkpoint for view in self.views):
-            found += self.forks_by(note, head_in(note))
-        return list(dict.fromkeys([*self.problems, *found]))
+    def is_whole(self) -> bool:
+        """Whether the only informant was read whole. Only then is something proven to be absent."""
+        return all(view.informant.last_day is not None for view in self.compared)
 
-    def forks_by(self, note: Note, head: Head) -> Iterator[LogProblem]:
-        """Yield a fork if the log's key has signed a checkpoint, of the state ``head``, against some view."""
-        for view in self.views:
-            if view.refutes(head) and view.has_signed(note):
-                problem = view.problem(head.era, "log.forked")
-                if self._is_open(view, problem):
-                    yield problem
-                    return
+    def informants_of(self, entry_id: bytes) -> list[Informant]:
+        """Return those who have shown an entry, and so were asked for bad news about its author."""
+        return list(dict.fromkeys(view.informant for view in self.compared if entry_id in view.entries))
 
-    def showing(self, entry_id: bytes) -> list[LogView]:
-        """Return the views in which an entry counts."""
-        views = (view for view in self.views if entry_id in view.entries)
-        return [view for view in views if self.counts(view, view.entries[entry_id].place)]
 
-    def counts(self, view: LogView, place: Place) -> bool:
-        """Return whether to believe a leaf. Replaced keys can continue a log from an earlier state."""
-        newest = self._newest_card
-        return place < view.confirmed_end or newest is None or newest in view.authority.cards
-
-    def confirmation_of(self, view: LogView, entry_id: bytes) -> Confirmation | None:
-        """Return how other agencies have signed for an entry that a view shows, or None.
-
-        By leaving out an adopt, a node could have too few cosignatures counted under a smaller roster.
-        """
-        place = view.entries[entry_id].place
-        for one in view.valid_confirmations:
-            is_miscounted = any(at < one.end and version > one.roster.version for at, version in self._adopts)
-            if place < one.end and not (one.cosigners and is_miscounted):
-                return one
-        return None
-
-    @cached_property
-    def _adopts(self) -> set[tuple[Place, int]]:
-        adopts = ((view, placed) for view in self.views for placed in view.authority.adopts)
-        return {
-            (placed.place, placed.roster.version)
-            for view, placed in adopts
-            if self.counts(view, placed.place)
-        }
-
-    @cached_property
-    def _newest_card(self) -> PlacedCard | None:
-        """The newest card that other agencies have confirmed. Each repair has a new card."""
-        cards = (
-            placed
-            for view in self.views
-            for placed in view.authority.cards
-            if placed.place < view.confirmed_end
-        )
-        return max(cards, key=lambda placed: placed.place, default=None)
-
-    def _is_open(self, view: LogView, problem: LogProblem) -> bool:
-        """Return False if another informant proves a certified repair of the problem's era."""
-        settled_era = self._newest_card.place.era if self._newest_card else 1
-        is_outdated = view.confirmed_end.era < settled_era and not view.standing.contradicted
-        return not is_outdated or parse_origin(problem.log).era >= settled_era
+def unshown_roots(views: Sequence[LogView]) -> dict[tuple[Informant, Head], set[int]]:
+    """Return the sizes at which a branch has yet to be compared with others, by informant and head."""
+    fragments = merged(fragment for view in views for fragment in view.fragments)
+    states = [state for fragment in fragments for state in fragment.states]
+    lacking = {one.head: root_sizes(one.head, states) - one.roots.keys() for one in fragments}
+    shown = ((view.informant, fragment.head) for view in views for fragment in view.fragments)
+    return {(informant, head): lacking[head] for informant, head in shown if lacking.get(head)}

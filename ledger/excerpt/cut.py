@@ -18,7 +18,6 @@ from ledger.excerpt.form import (
     ShownBranch,
     ShownLeaf,
     ShownRoot,
-    compared_states,
     root_sizes,
 )
 from ledger.forks.branches import BranchReader, History
@@ -148,7 +147,8 @@ class _Cutter(Generic[Branch]):
         evidence = list(self._open_pieces(readers, "evidence"))
         unexplained = list(self._open_pieces(readers, "unexplained"))
         notes = [note for notes in self._notes.values() for note in notes]
-        compared = compared_states(readers, self._standing.limits)
+        compared = [state for reader in readers for state in (reader.head, reader.kept) if state is not None]
+        compared += self._standing.limits.heads
         compared += map(head_in, (*notes, *map(parse_note, unexplained)))
         return Excerpt(
             branches=[self._shown(reader, compared) for reader in readers],
@@ -228,7 +228,7 @@ class _Cutter(Generic[Branch]):
         ]
         roots = [
             ShownRoot(size, root_at(tree, size), prove_consistency(tree, size, head.size))
-            for size in sorted(root_sizes(head, compared, self._question))
+            for size in sorted(root_sizes(head, compared, self._question.sizes))
         ]
         notes = (format_note(note.text, list(map(format_line, note.lines))) for note in self._notes[head])
         return ShownBranch(branch.note, leaves, roots, list(dict.fromkeys(notes)))

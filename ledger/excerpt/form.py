@@ -11,13 +11,13 @@ from typing import Annotated, Literal, TypeAlias
 
 from ledger import codec
 from ledger.codec import Hash, ListForm, Natural, Positive, bounded
-from ledger.forks.branches import BranchReader
-from ledger.forks.standing import RosterLimits
 from ledger.governance.roster import AGENCIES_MAX
 from ledger.origin import Head, Place
 
 WANTED_MAX = 64
 """Most entries in a question, so that a stranger cannot keep a node busy. A family's file needs several."""
+BRANCHES_OF_ERA_MAX = 8
+"""An honest excerpt has at most five. Each further one would make other nodes prove further roots."""
 
 _Path: TypeAlias = Annotated[list[Hash], bounded(0, 64)]
 
@@ -104,16 +104,10 @@ def parse_excerpt(data: bytes) -> Excerpt:
     return codec.typed(Excerpt, codec.decode(data), "excerpt")
 
 
-def compared_states(branches: Iterable[BranchReader], limits: RosterLimits) -> list[Head]:
-    """Return the states that decide which branch is the log, apart from those of certificates."""
-    states = [state for branch in branches for state in (branch.head, branch.kept) if state is not None]
-    return [*states, *limits.heads]
-
-
-def root_sizes(head: Head, compared: Iterable[Head], question: Question) -> set[int]:
+def root_sizes(head: Head, compared: Iterable[Head], asked: Iterable[int] = ()) -> set[int]:
     """Return the sizes at which a branch that ends at ``head`` has to show its root.
 
     Without these, a node could make two copies of one history look like a fork.
     """
-    sizes = {*question.sizes, *(state.size for state in compared if state.era == head.era)}
+    sizes = {*asked, *(state.size for state in compared if state.era == head.era)}
     return {size for size in sizes if 1 < size < head.size}

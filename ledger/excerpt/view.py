@@ -8,12 +8,19 @@ part is refused whole, and accuses nobody.
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import cached_property
+from dataclasses import dataclass, field, replace
+from functools import cached_property, reduce
 
-from ledger.errors import Malformed, MissingData, VerificationError
-from ledger.excerpt.form import Excerpt, Question, ShownBranch, ShownLeaf, compared_states, root_sizes
+from ledger.errors import Malformed, MissingData, Refused, VerificationError, Violation
+from ledger.excerpt.form import (
+    BRANCHES_OF_ERA_MAX,
+    Excerpt,
+    Question,
+    root_sizes,
+)
+from ledger.excerpt.fragment import FOREIGN, Fragment, check_fragment, merged
 from ledger.forks.branches import START
 from ledger.forks.evidence import check_evidence, parse_evidence
 from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
@@ -21,20 +28,18 @@ from ledger.governance import quorum
 from ledger.governance.authorization import Author, Authority, SignedCard, cards_by_hash
 from ledger.governance.quorum import head_in
 from ledger.governance.roster import Roster
-from ledger.log.leaf import Leaf, parse_leaf
+from ledger.log.leaf import Leaf
 from ledger.log.state import ChainState, extend, open_era, open_log, reconcile_of, skipped_to
-from ledger.origin import Head, Origin, Place, parse_origin
+from ledger.origin import Origin, Place, parse_origin
 from ledger.rules import check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
-from ledger.tlog.merkle import check_consistency, check_inclusion
 from ledger.tlog.note import Note, NoteVerifier, is_signed, parse_note, verifier_of
 from ledger.verify.checkpoints import log_key_of, read_claim
 from ledger.verify.report import LogProblem, Repair, problems_of, repair_by
 from ledger.verify.trust import TrustedSource
 
 _INCOMPLETE = Sentence("the excerpt lacks a part of the log that it depends on")
-_FOREIGN = Sentence("the excerpt contains a part of another log")
 TWO_HISTORIES = Sentence("the log's key has signed two different histories")
 
 
@@ -66,49 +71,32 @@ class Informant:
     """A path or an address."""
     agency: str | None = None
     """The agency whose node has answered, if its signed card or a roster names that address."""
-    last_day: int | None = None
+    last_day: int | None = field(default=None, compare=False)
     """The day (since 1970) of the last entry if the log was read whole; None for a node's excerpt."""
 
 
 class _Branch:
-    """A branch of which some leaves and roots are proven."""
+    """A fragment whose leaves have been judged. As in a whole log, an invalid leaf has no effect."""
 
-    def __init__(self, shown: ShownBranch, empty: ChainState, earlier: Sequence[_Branch]) -> None:
-        """Check a branch that may continue an ``earlier`` branch; raise a `LedgerError` if it is false."""
-        claimed = read_claim(shown.checkpoint)
-        self.head = Head(parse_origin(claimed.origin).era, claimed.size, claimed.root)
-        if any(branch.head == self.head for branch in earlier):
-            raise Malformed("the excerpt repeats a branch")
-        if not shown.leaves or shown.leaves[0].index != 0:
-            raise MissingData(_INCOMPLETE)
-        opening = parse_leaf(shown.leaves[0].raw)
-        self.reconcile = reconcile_of(opening.entry)
-        self.kept = self.reconcile.kept if self.reconcile else None
-        self.parent = next((branch for branch in earlier if self.kept and branch.has(self.kept)), None)
-
+    def __init__(self, fragment: Fragment, empty: ChainState, earlier: Sequence[_Branch]) -> None:
+        """Continue an ``earlier`` branch; raise a `LedgerError` for a false opening or checkpoint."""
+        self.fragment = fragment
+        self.head = fragment.head
+        self.kept = fragment.reconcile.kept if fragment.reconcile else None
+        self.parent = next((one for one in earlier if self.kept and one.fragment.has(self.kept)), None)
+        self.certified = quorum.CertifiedExtent(size=0, transitions={})
         self.logged: list[LoggedLeaf] = []
         self._states = [self._start(empty)]
-        for leaf in shown.leaves:
-            self._add(leaf)
+
+        check_none(self._add(0))
         key = log_key_of(self._states[1])
         assert key is not None, "a valid opening has a card"
-        _, self.checkpoint = open_checkpoint(shown.checkpoint, key)
+        open_checkpoint(fragment.checkpoint, key)
         self._log_key = key.public_key
-
-        self.roots = {1: opening.hash, self.head.size: self.head.root}
-        for root in shown.roots:
-            check_consistency(root.size, self.head.size, root.path, root.root, self.head.root)
-            self.roots[root.size] = root.root
-        self.notes = list(map(parse_note, shown.certificates))
-        if not all(self.has(head_in(note)) for note in self.notes):
-            raise VerificationError(_FOREIGN)
-        self.certified = quorum.CertifiedExtent(size=0, transitions={})
-
-    def has(self, state: Head) -> bool:
-        return state.era == self.head.era and self.root_at(state.size) == state.root
+        self.violations = [broken for index in sorted(fragment.leaves)[1:] for broken in self._add(index)]
 
     def root_at(self, size: int) -> bytes | None:
-        return self.roots.get(size)
+        return self.fragment.roots.get(size)
 
     def leaves(self, start: int, end: int) -> Iterable[bytes]:
         raise MissingData(_INCOMPLETE)
@@ -126,7 +114,7 @@ class _Branch:
             if not quorum.is_beyond(note, self.kept or START)
         }
         authority = self._states[-1].authority
-        self.certified = quorum.certify(self.notes, authority, cards, before, trusted_version)
+        self.certified = quorum.certify(self.fragment.certificates, authority, cards, before, trusted_version)
         note = self.certified.newest
         if note is None:
             return None
@@ -135,6 +123,13 @@ class _Branch:
             end=Place(self.head.era, self.certified.size),
             roster=terms[0].roster,
             cosigners=sorted(quorum.cosigning_agencies(note, authority, cards, terms)),
+        )
+
+    def without_junk(self) -> Fragment:
+        """Return the fragment with only the certificates that count. Call `certify` first."""
+        counted = [self.certified.newest, *self.certified.transitions.values()]
+        return replace(
+            self.fragment, certificates=[note for note in self.fragment.certificates if note in counted]
         )
 
     def as_proven(self) -> ProvenBranch[_Branch]:
@@ -157,25 +152,25 @@ class _Branch:
             raise MissingData(_INCOMPLETE)
         return replace(open_era(self.parent.state_at(self.kept.size), self.head.era), kept=self.kept)
 
-    def _add(self, shown: ShownLeaf) -> None:
-        leaf = parse_leaf(shown.raw)
-        check_inclusion(leaf.hash, shown.index, self.head.size, shown.path, self.head.root)
-        before = skipped_to(self._states[-1], shown.index, leaf, self.reconcile)
-        after, [judged] = extend(before, [shown.raw], lambda _: False)
-        check_none(judged.violations)
-        assert judged.author is not None, "a leaf without an author breaks a rule"
-        self._states.append(after)
-        self.logged.append(
-            LoggedLeaf(place=Place(self.head.era, shown.index), leaf=leaf, author=judged.author)
-        )
+    def _add(self, index: int) -> Sequence[Violation]:
+        leaf = self.fragment.leaves[index]
+        before = skipped_to(self._states[-1], index, leaf, self.fragment.reconcile)
+        after, [judged] = extend(before, [leaf.raw], lambda _: False)
+        if judged.author is not None and not judged.violations:
+            self._states.append(after)
+            self.logged.append(LoggedLeaf(place=Place(self.head.era, index), leaf=leaf, author=judged.author))
+        return judged.violations
 
 
 @dataclass(frozen=True, kw_only=True)
 class LogView:
-    """What one informant has proven about an agency's log."""
+    """What one informant, or several together, have proven about an agency's log."""
 
     ledger: TrustedSource
     informant: Informant
+    """Of a joined view, the first."""
+    fragments: Sequence[Fragment]
+    cards: Mapping[bytes, SignedCard]
     standing: Standing[_Branch]
     authority: Authority
     """The cards, grants and revocations that are shown, at the log's end."""
@@ -202,23 +197,22 @@ class LogView:
         }
 
     @cached_property
-    def valid_confirmations(self) -> list[Confirmation]:
-        """Those that have not retired, the furthest first. A vote never retires."""
+    def confirmation(self) -> Confirmation | None:
+        """The confirmation that reaches furthest. A vote is part of the rosters, and so never retires."""
         valid = (
             one for one in self.confirmations if not (one.cosigners and self.ledger.is_retired(one.roster))
         )
-        return sorted(valid, key=lambda one: one.end, reverse=True)
+        return max(valid, key=lambda one: one.end, default=None)
 
-    @property
-    def checkpoint(self) -> Note:
-        """The owner's checkpoint of the branch on which the log ends."""
-        assert self.standing.log is not None, "an excerpt without a log is refused"
-        return self.standing.log.reader.checkpoint
+    @cached_property
+    def system_keys(self) -> list[bytes]:
+        """The system keys on all shown cards."""
+        return [key for key, use in self.authority.uses.items() if use == "system"]
 
     @property
     def confirmed_end(self) -> Place:
         """The first place that no other agency has confirmed."""
-        return self.valid_confirmations[0].end if self.valid_confirmations else Place(1, 0)
+        return self.confirmation.end if self.confirmation else Place(1, 0)
 
     def origin(self, era: int) -> Origin:
         """Return the name of the log in an era."""
@@ -244,18 +238,26 @@ class LogView:
         named = {(line.name, line.key_id) for line in note.lines}
         return [key for key in keys if (key.name, key.key_id) in named]
 
-    def refutes(self, head: Head) -> bool:
-        """Return whether an era that is not repaired is shown to have only other roots at a state's size."""
-        roots = self._roots.get((head.era, head.size), ())
-        return bool(roots) and head.root not in roots and not self.standing.is_repaired(head.era)
+    def is_forked_by(self, note: Note) -> bool:
+        """Return whether the log's key has signed a checkpoint that contradicts an unrepaired era."""
+        head = head_in(note)
+        roots = {
+            branch.reader.root_at(head.size) for branch in self.standing.live if branch.head.era == head.era
+        }
+        is_refuted = any(roots) and head.root not in roots
+        return is_refuted and not self.standing.is_repaired(head.era) and self.has_signed(note)
 
-    @cached_property
-    def _roots(self) -> dict[tuple[int, int], set[bytes]]:
-        roots: dict[tuple[int, int], set[bytes]] = {}
-        for branch in self.standing.live:
-            for size, root in branch.reader.roots.items():
-                roots.setdefault((branch.head.era, size), set()).add(root)
-        return roots
+    def confirms(self, entry_id: bytes) -> bool:
+        """Return whether the log has an entry for which other agencies have signed."""
+        return entry_id in self.entries and self.entries[entry_id].place < self.confirmed_end
+
+    def with_roots_of(self, later: LogView) -> LogView:
+        """Return the view with the roots that a later answer shows, although the log may have grown since."""
+        fragments = [
+            replace(one, roots=reduce(Fragment.completed_by, later.fragments, one).roots)
+            for one in self.fragments
+        ]
+        return replace(self, fragments=fragments)
 
     def problem(self, era: int, rule: str) -> LogProblem:
         """Return the problem that an era has two histories."""
@@ -284,35 +286,82 @@ def check_excerpt(
         raise MissingData("the log or the entry is not there")
     name = ledger.rosters[0].ledger
     agency = question.agency or parse_origin(read_claim(excerpt.branches[0].checkpoint).origin).agency
-    limits = limits_of(ledger.rosters, agency)
-    empty = open_log(
-        ledger.ledger_id, Origin(name, agency), {roster.hash: roster for roster in ledger.rosters}
-    )
-    branches: list[_Branch] = []
-    for shown in excerpt.branches:
-        branches.append(_Branch(shown, empty, branches))
+    fragments = list(map(check_fragment, excerpt.branches))
+    if max(Counter(fragment.head.era for fragment in fragments).values()) > BRANCHES_OF_ERA_MAX:
+        raise Malformed("the excerpt has too many branches")
 
     unexplained = list(map(parse_note, excerpt.unexplained))
-    notes = [note for branch in branches for note in branch.notes]
-    compared = [*compared_states(branches, limits), *map(head_in, (*notes, *unexplained))]
-    if any(root_sizes(branch.head, compared, question) - branch.roots.keys() for branch in branches):
+    compared = [state for fragment in fragments for state in fragment.states]
+    compared += [*limits_of(ledger.rosters, agency).heads, *map(head_in, unexplained)]
+    if any(root_sizes(one.head, compared, question.sizes) - one.roots.keys() for one in fragments):
         raise MissingData(_INCOMPLETE)
 
-    cards = cards_by_hash([*known_cards, *quorum.parse_signed_cards(excerpt.cards, name, ledger.ledger_id)])
-    certificates = {branch: branch.certify(cards, ledger.trusted.version) for branch in branches}
-    standing = standing_of(limits, [branch.as_proven() for branch in branches])
-    if standing.state is None or standing.lacks_final_head:
+    branches: list[_Branch] = []
+    for fragment in fragments:
+        branches.append(_Branch(fragment, _empty_log(ledger, agency), branches))
+        check_none(branches[-1].violations)
+    cards = [*known_cards, *quorum.parse_signed_cards(excerpt.cards, name, ledger.ledger_id)]
+    view = _view_of(ledger, informant, agency, branches, cards_by_hash(cards))
+    if view is None:
         raise MissingData(_INCOMPLETE)
-    view = LogView(
+    if not question.agency and question.entries[0] not in view.entries:  # only the entry names the right log
+        raise MissingData("the log or the entry is not there")
+    return replace(view, problems=list(_open_forks(view, excerpt.evidence, unexplained)))
+
+
+def joined_view(views: Sequence[LogView]) -> LogView | None:
+    """Judge the merged branches of several views, which must have their roots at each other's sizes.
+
+    Return None if they refute each other so that no log is left.
+    """
+    first = views[0]
+    agency = first.authority.origin.agency
+    branches: list[_Branch] = []
+    for fragment in merged(fragment for view in views for fragment in view.fragments):
+        try:
+            branches.append(_Branch(fragment, _empty_log(first.ledger, agency), branches))
+        except (MissingData, Refused):
+            continue  # the opening looked valid only without the leaves that another informant shows
+    cards = cards_by_hash(card for view in views for card in view.cards.values())
+    joined = _view_of(first.ledger, first.informant, agency, branches, cards)
+    if joined is None:
+        return None
+    problems = list(_open_forks(joined, (), ()))
+    for view in views:
+        for problem in view.problems:
+            era = parse_origin(problem.log).era
+            is_of_whole_log = view.standing.is_repaired(era) and problem.code != "log.forked"
+            if is_of_whole_log or not joined.standing.is_repaired(era):
+                problems.append(problem)
+    return replace(joined, problems=list(dict.fromkeys(problems)))
+
+
+def _empty_log(ledger: TrustedSource, agency: str) -> ChainState:
+    by_hash = {roster.hash: roster for roster in ledger.rosters}
+    return open_log(ledger.ledger_id, Origin(ledger.rosters[0].ledger, agency), by_hash)
+
+
+def _view_of(
+    ledger: TrustedSource,
+    informant: Informant,
+    agency: str,
+    branches: Sequence[_Branch],
+    cards: Mapping[bytes, SignedCard],
+) -> LogView | None:
+    """Judge the certificates, and choose the log; return None if no branch can be the log."""
+    certificates = {branch: branch.certify(cards, ledger.trusted.version) for branch in branches}
+    standing = standing_of(limits_of(ledger.rosters, agency), [branch.as_proven() for branch in branches])
+    if standing.state is None or standing.lacks_final_head:
+        return None
+    return LogView(
         ledger=ledger,
         informant=informant,
+        fragments=[branch.without_junk() for branch in branches],
+        cards=cards,
         standing=standing,
         authority=standing.state.authority,
         confirmations=list(_confirmations(ledger, standing, certificates)),
     )
-    if not question.agency and question.entries[0] not in view.entries:  # only the entry names the right log
-        raise MissingData("the log or the entry is not there")
-    return replace(view, problems=list(_open_forks(view, excerpt.evidence, unexplained)))
 
 
 def _confirmations(
@@ -337,12 +386,11 @@ def _open_forks(
     for piece in evidence:
         origin = parse_evidence(piece).origin
         if origin != view.origin(origin.era):
-            raise VerificationError(_FOREIGN)
+            raise VerificationError(FOREIGN)
         if eras or standing.is_repaired(origin.era):  # its key may be that of a rival that is not shown
             continue
         check_evidence(piece, standing.suspects(origin.era))
         eras.add(origin.era)
     yield from (view.problem(era, "log.forked") for era in sorted(eras))
-    for note in unexplained:
-        if view.refutes(head_in(note)) and view.has_signed(note):
-            yield view.problem(head_in(note).era, "log.unexplained")
+    for note in filter(view.is_forked_by, unexplained):
+        yield view.problem(head_in(note).era, "log.unexplained")

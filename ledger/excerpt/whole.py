@@ -14,7 +14,7 @@ from ledger.errors import Malformed, MissingData, Refused, VerificationError
 from ledger.excerpt.answers import Answers
 from ledger.excerpt.cut import agency_with, cut_excerpt
 from ledger.excerpt.form import Question
-from ledger.excerpt.view import Informant, check_excerpt
+from ledger.excerpt.view import Informant, LogView, check_excerpt
 from ledger.forks.standing import Standing
 from ledger.governance.quorum import head_in
 from ledger.log.layout import PieceKind
@@ -54,15 +54,16 @@ def read_whole(
     own.judge("leaf", witnesses_of(cards.values()))
     problems = own.problems()
     informant = replace(informant, last_day=own.standing.state.hour // 24 if own.standing.state else 0)
+
+    def ask(question: Question) -> LogView:
+        view = check_excerpt(cut_excerpt(logs, own.agency, question), question, ledger, informant)
+        return replace(view, problems=problems or view.problems)
+
     try:
-        views = [
-            check_excerpt(cut_excerpt(logs, own.agency, question), question, ledger, informant)
-            for question in questions
-        ]
+        views = list(map(ask, questions))
     except (Malformed, MissingData, Refused, VerificationError) as error:
         return Answers(ledger=ledger, problems=problems or [file_problem("log.missing", str(error))])
-    views = [replace(view, problems=problems or view.problems) for view in views]
-    return Answers(ledger=ledger, views=views, warnings=own.warnings())
+    return Answers(ledger=ledger, views=views, warnings=own.warnings(), ask=ask)
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,7 +28,8 @@ from ledger.sentence import Sentence, joined
 from ledger.verify.report import DISPUTED, Level, LogProblem, file_problem
 from ledger.verify.trust import retired_text
 
-UNKNOWN_KEY = Sentence("no node shows that the agency has the key that signed this file")
+_UNPROVEN = file_problem("log.missing", Sentence("no node proves that the entry is in the log"))
+UNKNOWN_KEY = Sentence("no source shows that the agency has the key that signed this file")
 _NOT_SIGNED = Sentence("the log's key has not signed the checkpoint in this file")
 
 
@@ -58,40 +59,39 @@ def judge(claim: Claim, answers: Answers, level: Level) -> ProvenRecord | list[L
     if claim.receipt and claim.receipt.leaf.header.ledger_id != answers.ledger.ledger_id:
         signed_for = claim.receipt.leaf.header.ledger_id.hex()
         return [_false(Sentence("the entry was signed for another ledger, {ledger_id}", signed_for))]
-    problems = list(answers.log_problems)
-    if claim.receipt:
-        problems += answers.forks_by(claim.receipt.note, claim.receipt.head)
-    showing = answers.showing(claim.entry_id)
-    if not showing:
-        return [*problems, *_absence(claim, answers.whole, problems)]
+    view = answers.log
+    if view is None:
+        return list(answers.problems) or [_UNPROVEN]
+    problems = list(view.problems)
+    if claim.receipt and view.is_forked_by(claim.receipt.note):
+        problems.append(view.problem(claim.receipt.head.era, "log.forked"))
+    logged = view.entries.get(claim.entry_id)
+    if logged is None and claim.receipt and answers.is_whole:
+        return [*problems, *_absence(claim.receipt, view, problems)]
+    if logged is None:
+        return problems or [_UNPROVEN]
 
-    confirming = [view for view in showing if answers.confirmation_of(view, claim.entry_id)]
-    view = max(confirming or showing, key=lambda view: view.confirmed_end)
-    logged = view.entries[claim.entry_id]
-    problems += _false_checkpoint(claim.receipt, logged, showing)
-    problems += _false_record(claim, logged, answers)
-    problems += _theft(logged, answers, showing, confirming)
-    if level == "certified" and not confirming:
+    is_confirmed = view.confirms(claim.entry_id)
+    problems += _false_checkpoint(claim.receipt, logged, view)
+    problems += _false_record(claim, logged, view, is_whole=answers.is_whole)
+    problems += _theft(logged, view)
+    if level == "certified" and not is_confirmed:
         problems.append(_uncertified(view, logged.place))
     return problems or ProvenRecord(
         view=view,
         logged=logged,
         record=claim.record,
-        confirmation=answers.confirmation_of(view, claim.entry_id),
-        informants=list(dict.fromkeys(view.informant for view in showing)),
-        is_revoked=any(logged.author.key in view.authority.revoked for view in showing),
+        confirmation=view.confirmation if is_confirmed else None,
+        informants=answers.informants_of(claim.entry_id),
+        is_revoked=logged.author.key in view.authority.revoked,
     )
 
 
-def _absence(claim: Claim, whole: LogView | None, known: Sequence[LogProblem]) -> Iterator[LogProblem]:
-    """Yield why no informant shows an entry. Only a whole log can prove that it is absent."""
-    if whole is None or claim.receipt is None:
-        if not known:
-            yield file_problem("log.missing", Sentence("no node proves that the entry is in the log"))
-        return
+def _absence(receipt: ClaimedLeaf, whole: LogView, known: Sequence[LogProblem]) -> Iterator[LogProblem]:
+    """Yield what it means that a whole log lacks an entry."""
     standing = whole.standing
-    place = claim.receipt.place
-    if place.era == standing.end.era and not whole.problems and not whole.has_signed(claim.receipt.note):
+    place = receipt.place
+    if place.era == standing.end.era and not whole.problems and not whole.has_signed(receipt.note):
         yield _false(_NOT_SIGNED)
     elif known:  # while a log is forked or damaged, the entry may yet become a part of it
         return
@@ -103,28 +103,26 @@ def _absence(claim: Claim, whole: LogView | None, known: Sequence[LogProblem]) -
         yield file_problem("log.missing", Sentence("your copy of the log ends before this entry"))
 
 
-def _false_checkpoint(
-    receipt: ClaimedLeaf | None, logged: LoggedLeaf, views: Sequence[LogView]
-) -> Iterator[LogProblem]:
+def _false_checkpoint(receipt: ClaimedLeaf | None, logged: LoggedLeaf, view: LogView) -> Iterator[LogProblem]:
     """Yield a problem unless the log's key has signed the checkpoint in the file."""
-    if receipt is None or any(view.has_signed(receipt.note) for view in views):
+    if receipt is None or view.has_signed(receipt.note):
         return
-    if all(view.standing.last_era < receipt.origin.era for view in views):
+    if view.standing.last_era < receipt.origin.era:
         yield file_problem("log.missing", Sentence("no source has the log {origin}", receipt.origin))
-    elif not all(_may_be_of_rival(receipt, logged, view) for view in views):
+    elif not _may_be_of_rival(receipt, logged, view):
         yield _false(_NOT_SIGNED)
 
 
-def _false_record(claim: Claim, logged: LoggedLeaf, answers: Answers) -> Iterator[LogProblem]:
+def _false_record(claim: Claim, logged: LoggedLeaf, view: LogView, *, is_whole: bool) -> Iterator[LogProblem]:
     """Yield what is false in the record of a logged entry, or in the award around it."""
-    rosters = answers.ledger.rosters
+    rosters = view.ledger.rosters
     try:
         if claim.record:
             _check_kind(claim.record, logged, rosters, is_award=claim.award is not None)
-        if claim.award and not answers.whole and not any(map(claim.award.names, answers.system_keys)):
+        if claim.award and not is_whole and not any(map(claim.award.names, view.system_keys)):
             yield file_problem("log.missing", UNKNOWN_KEY)
         elif claim.award:
-            check_award(claim.award, answers.system_keys, rosters)
+            check_award(claim.award, view.system_keys, rosters)
     except (Malformed, VerificationError) as error:
         yield _false(str(error))
 
@@ -163,36 +161,28 @@ def _check_kind(
     raise VerificationError(problem)
 
 
-def _theft(
-    logged: LoggedLeaf, answers: Answers, showing: Sequence[LogView], confirming: Sequence[LogView]
-) -> Iterator[LogProblem]:
+def _theft(logged: LoggedLeaf, view: LogView) -> Iterator[LogProblem]:
     """Yield a problem if the agency has reported that a thief had the author's key, or gave it its rights."""
-    key = logged.author.key
-    # One informant could leave out a valid grant, and show only a void one. But the log's key can put a void
-    # grant at a valid place of an uncertified history.
-    grants = {
-        one
-        for view in confirming or showing
-        for one in grants_on(view.authority, key, logged.leaf.day, logged.place)
-    }
-    for view in showing:
-        voided = [void_span(view.authority, grant.author, grant.place) for grant in grants]
-        theft = theft_of(view.authority, key, logged.place)
-        report = theft or (
-            max(filter(None, voided), key=lambda span: span.end) if voided and all(voided) else None
-        )
-        if report is None or not answers.counts(view, report.end):
-            continue
-        if not confirming:
-            yield _false(Sentence("the record was signed with a stolen key"))
-            return
-        sentences = [
-            Sentence("logged on {day}, and certified", day_of(logged.leaf.day)),
-            _report_text(view, report, is_own_key=theft is not None),
-            Sentence("Ask the school to record it again"),
-        ]
-        yield file_problem(DISPUTED, joined(". ", sentences))
+    theft = theft_of(view.authority, logged.author.key, logged.place)
+    report = theft or _void_rights(logged, view)
+    if report is None or (view.standing.open_branches() and report.end >= view.confirmed_end):
+        return  # on an uncertified side of a fork, the report may be the thief's own
+    if logged.place >= view.confirmed_end:
+        yield _false(Sentence("the record was signed with a stolen key"))
         return
+    sentences = [
+        Sentence("logged on {day}, and certified", day_of(logged.leaf.day)),
+        _report_text(view, report, is_own_key=theft is not None),
+        Sentence("Ask the school to record it again"),
+    ]
+    yield file_problem(DISPUTED, joined(". ", sentences))
+
+
+def _void_rights(logged: LoggedLeaf, view: LogView) -> Span | None:
+    """Return the last theft of a registrar's key, if all the author's grants for that day are void."""
+    grants = grants_on(view.authority, logged.author.key, logged.leaf.day, logged.place)
+    spans = [void_span(view.authority, grant.author, grant.place) for grant in grants]
+    return max(filter(None, spans), key=lambda span: span.end, default=None) if all(spans) else None
 
 
 def _report_text(view: LogView, report: Span, *, is_own_key: bool) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -61,6 +61,8 @@ class FileReport(Report):
     """Of a family's file, the records that are proven, even if others are not."""
     owners: Mapping[bytes, Record] = field(default_factory=dict, repr=False)
     """Of a family's file, the whole records by their hashes."""
+    replaced: Set[bytes] = frozenset()
+    """Of a family's file, the hashes of the records that a proven record corrects or withdraws."""
     convicted: Sequence[Conviction] = ()
     informants: Sequence[Informant] = ()
     """If anything is proven, those who have shown all of it; otherwise all who have answered."""
@@ -110,8 +112,8 @@ class FileReport(Report):
             return value
         value |= {"record": proven.record.record_hash.hex(), **proven.record.content}
         if whole := self.owners.get(proven.record.record_hash):
-            replaced = whole.supersedes.hex() if whole.supersedes else None
-            value |= {"pseudonym": whole.pseudonym.hex(), "issuer": whole.issuer, "supersedes": replaced}
+            is_replaced = whole.hash in self.replaced
+            value |= {"pseudonym": whole.pseudonym.hex(), "issuer": whole.issuer, "is_replaced": is_replaced}
         return value
 
 
@@ -182,11 +184,13 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
     if len(files) > 1 and len(proven) < len(files) and not problems:
         text = Sentence("the files cannot be compared, because the log does not confirm the node's inventory")
         problems.append(file_problem("log.missing", text))
+    owners = {name: record for file in files.values() for name, record in file.records.items()}
     is_whole = {file.saved.is_whole for file in proven.values() if file.saved.inventory} == {True}
     return replace(
         report,
         problems=tuple(problems),
-        owners={name: record for file in files.values() for name, record in file.records.items()},
+        owners=owners,
+        replaced=set(_replaced(report.proven, owners)),
         convicted=convicted,
         unchecked=(*_OF_RECORD, *(() if is_whole else [_NOT_WHOLE]), _OF_SAVED),
     )
@@ -235,7 +239,7 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         one.record and one.record.record_hash: one for one in results if isinstance(one, ProvenRecord)
     }
     proven = list(by_record.values())
-    answered = dict.fromkeys(view.informant for view in answers.views)
+    answered = dict.fromkeys(view.informant for view in answers.compared)
     report = FileReport(
         ledger_id=ledger.ledger_id,
         input_kind=kind,
@@ -246,9 +250,8 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
     )
     report = with_rosters(report, ledger)
-    views = [one.view for one in proven] or answers.views
-    if views:
-        report = _with_log(report, max(views, key=lambda view: view.confirmed_end), answers.views)
+    if answers.log is not None:
+        report = _with_log(report, answers.log)
     return _with_proven(report, proven) if proven else report
 
 
@@ -265,7 +268,7 @@ def _with_proven(report: FileReport, proven: Sequence[ProvenRecord]) -> FileRepo
     )
 
 
-def _with_log(report: FileReport, view: LogView, others: Sequence[LogView]) -> FileReport:
+def _with_log(report: FileReport, view: LogView) -> FileReport:
     end = view.standing.end
     origin = view.origin(end.era)
     certified_size = view.confirmed_end.index if view.confirmed_end.era == end.era else 0
@@ -279,9 +282,17 @@ def _with_log(report: FileReport, view: LogView, others: Sequence[LogView]) -> F
     )
     lost = (
         VotedAway(origin=str(view.origin(head.era)), size=head.size, root=head.root)
-        for head in dict.fromkeys(head for other in others for head in other.standing.voted_away)
+        for head in view.standing.voted_away
     )
     return replace(report, logs=(line,), repairs=tuple(view.repairs()), voted_away=tuple(lost))
+
+
+def _replaced(proven: Iterable[ProvenRecord], owners: Mapping[bytes, Record]) -> Iterator[bytes]:
+    """Yield the records that a proven one replaces. Across kinds, the node's key could end a mark."""
+    for later in (owners[one.record.record_hash] for one in proven if one.record):
+        earlier = owners.get(later.supersedes or b"")
+        if earlier is not None and earlier.kind == later.kind:
+            yield earlier.hash
 
 
 def _unproven_texts(files: Iterable[SavedRecords], answers: Answers) -> Iterator[LogProblem]:

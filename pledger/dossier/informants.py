@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import random
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError, MissingData, Violation
-from ledger.excerpt.answers import Answers
-from ledger.excerpt.form import Question
-from ledger.excerpt.view import Informant, check_excerpt
+from ledger.excerpt.answers import Answers, unshown_roots
+from ledger.excerpt.form import WANTED_MAX, Question
+from ledger.excerpt.view import Informant, LogView, check_excerpt
 from ledger.excerpt.whole import read_whole
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import parse_card_entries
+from ledger.log.layout import Source
 from ledger.sentence import Sentence
 from ledger.tlog.note import Note
 from ledger.verify.trust import Trust, TrustedSource
@@ -64,9 +66,15 @@ def inquire(inquiry: Inquiry) -> Answers | Violation:
             return _read_whole(inquiry, ledger, Informant(inquiry.place))
         while True:
             answers = _Round(inquiry, ledger, *node).run()
-            if len(answers.ledger.rosters) == len(ledger.rosters):
+            if len(answers.ledger.rosters) > len(ledger.rosters):
+                ledger = answers.ledger  # a later vote may have ended the log that the first node has shown
+            elif answers.log and not inquiry.questions[0].agency:
+                named = Question(
+                    agency=answers.log.authority.origin.agency, entries=inquiry.questions[0].entries
+                )
+                inquiry = replace(inquiry, questions=[named])  # so nodes without the entry can report a fork
+            else:
                 return answers
-            ledger = answers.ledger  # a later vote may have ended the log that the first node has shown
 
 
 def _fetch_introduction() -> Procedure[tuple[NodeName, bytes] | None]:
@@ -90,7 +98,7 @@ class _Round:
     def __init__(self, inquiry: Inquiry, ledger: TrustedSource, first: NodeName, card_entries: bytes) -> None:
         self._inquiry = inquiry
         self._ledger = ledger
-        self._damaged: Answers | None = None
+        self._whole: Answers | None = None
         self._answers = Answers(ledger=ledger)
         self._cards: Mapping[str, SignedCard] = {}
         try:
@@ -108,15 +116,21 @@ class _Round:
             if any(informant.agency == view.informant.agency for view in self._answers.views):
                 continue
             try:
-                if informant is self._first:
-                    self._ask(self._ledger, informant)
-                elif later := self._ask_other(informant):
-                    return Answers(ledger=replace(later, source=self._ledger.source))
+                with self._connect(informant) as source:
+                    ledger = self._ledger.continued_at(source)
+                    if isinstance(ledger, Violation):
+                        raise ledger.rule.error(str(ledger))
+                    if len(ledger.rosters) > len(self._ledger.rosters):
+                        return Answers(ledger=replace(ledger, source=self._ledger.source))
+                    for question in self._inquiry.questions:
+                        view = self._ask(source, informant, question)
+                        self._answers = replace(self._answers, views=[*self._answers.views, view])
             except LedgerError as error:
                 self._note_silence(informant.place, error)
+            self._compare()
             if self._has_enough():
                 break
-        return self._answers if self._answers.views else self._damaged or self._answers
+        return self._answers if self._answers.views else self._whole or self._answers
 
     def _informants(self) -> list[Informant]:
         """Return the user's node and some others, each at one of its addresses, in the order of asking."""
@@ -140,55 +154,64 @@ class _Round:
         return [url.rstrip("/") for url in urls if url.startswith(("http://", "https://"))]
 
     def _has_enough(self) -> bool:
-        """Return whether two agencies have shown each entry, and one of them its certificate."""
+        """Return whether two agencies have shown each entry, with its certificate; for a bare id, its log."""
+        log = self._answers.log
+        if log is None or not self._inquiry.questions[0].agency:
+            return log is not None
         for entry_id in (name for question in self._inquiry.questions for name in question.entries):
-            views = self._answers.showing(entry_id)
-            agencies = {view.informant.agency for view in views} - {None}
-            is_confirmed = any(self._answers.confirmation_of(view, entry_id) for view in views)
-            if len(agencies) < AGENCIES_WANTED or (self._inquiry.needs_certificate and not is_confirmed):
+            agencies = {informant.agency for informant in self._answers.informants_of(entry_id)} - {None}
+            if len(agencies) < AGENCIES_WANTED or (
+                self._inquiry.needs_certificate and not log.confirms(entry_id)
+            ):
                 return False
         return True
 
-    def _ask_other(self, informant: Informant) -> TrustedSource | None:
-        """Ask a node that the user has not chosen. If it has later rosters, return these instead."""
+    def _connect(self, informant: Informant) -> AbstractContextManager[Source]:
+        if informant == self._first:
+            return nullcontext(self._ledger.source)
         name = NodeName(str(informant.agency), self._ledger.ledger_id)
-        with open_named_node(
+        return open_named_node(
             informant.place, self._inquiry.place, self._inquiry.networks, TIMEOUT_S, node=name
-        ) as source:
-            ledger = self._ledger.continued_at(source)
-            if isinstance(ledger, Violation):
-                raise ledger.rule.error(str(ledger))
-            if len(ledger.rosters) > len(self._ledger.rosters):
-                return ledger
-            self._ask(ledger, informant)
-        return None
-
-    def _ask(self, ledger: TrustedSource, informant: Informant) -> None:
-        assert isinstance(ledger.source, HttpSource)
-        cards = list(self._cards.values())
-        ends = {
-            view.informant: view.standing.end.size for view in self._answers.views
-        }  # to compare the nodes
-        for bare in self._inquiry.questions:
-            question = bare.from_reader(ledger.trusted.version, [card.hash for card in cards], ends.values())
-            excerpt = ledger.source.client.run(fetch_excerpt(question))
-            if excerpt is None:
-                self._read_old_node(informant)
-                return
-            view = check_excerpt(excerpt, question, ledger, informant, cards)
-            self._answers = replace(self._answers, views=[*self._answers.views, view])
-
-    def _read_old_node(self, informant: Informant) -> None:
-        """Download all logs of a node without excerpts, but only of the node that the user has chosen."""
-        if informant is not self._first:
-            raise Unreachable("this node is too old to prove a single entry")
-        whole = _read_whole(self._inquiry, self._ledger, informant)
-        if damage := next((one for one in whole.log_problems if one.fault == "bundle"), None):
-            self._damaged = whole  # any node can serve junk, so it counts only if no other node answers
-            raise MissingData(damage.text)
-        self._answers = replace(
-            whole, views=[*self._answers.views, *whole.views], silent=self._answers.silent
         )
+
+    def _ask(self, source: Source, informant: Informant, bare: Question) -> LogView:
+        """Ask a question, and also for the roots that link the answer to the one before."""
+        assert isinstance(source, HttpSource)
+        cards = list(self._cards.values())
+        before = [one.head.size for view in self._answers.views[-1:] for one in view.fragments[-WANTED_MAX:]]
+        question = bare.from_reader(self._ledger.trusted.version, [card.hash for card in cards], before)
+        excerpt = source.client.run(fetch_excerpt(question))
+        if excerpt is None:
+            return self._ask_old_node(informant, bare.from_reader(self._ledger.trusted.version))
+        return check_excerpt(excerpt, question, self._ledger, informant, cards)
+
+    def _ask_old_node(self, informant: Informant, question: Question) -> LogView:
+        """Download all logs of a node without excerpts, but only of the node that the user has chosen.
+
+        Any node can serve junk, so a damaged copy counts only if no other node answers.
+        """
+        if informant != self._first:
+            raise Unreachable("this node is too old to prove a single entry")
+        whole = self._whole = self._whole or _read_whole(self._inquiry, self._ledger, informant)
+        if whole.ask is None:
+            raise MissingData(whole.problems[0].text)
+        view = whole.ask(question)
+        if damage := next((problem for problem in view.problems if problem.fault == "bundle"), None):
+            raise MissingData(damage.text)
+        return view
+
+    def _compare(self) -> None:
+        """Let each node with a longer log show its roots at the sizes that the others have shown."""
+        agency = self._inquiry.questions[0].agency
+        for (informant, head), lacking in unshown_roots(self._answers.views).items():
+            sizes = (head.size, *sorted(lacking, reverse=True))[:WANTED_MAX]
+            try:
+                with self._connect(informant) as source:
+                    later = self._ask(source, informant, Question(agency=agency, sizes=sizes))
+                views = [view.with_roots_of(later) for view in self._answers.views]
+                self._answers = replace(self._answers, views=views)
+            except LedgerError as error:
+                self._note_silence(informant.place, error)
 
     def _note_silence(self, url: str, error: LedgerError) -> None:
         text = Sentence("{url} gave no usable answer: {problem}", url=url, problem=error)

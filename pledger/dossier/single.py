@@ -156,7 +156,11 @@ class SingleVerifier:
             except _FALSE_DATA as error:
                 return self._refusal(kind, problem_of(error))
         report = FileReport(ledger_id=ledger.ledger_id, input_kind=kind, caveats=tuple(ledger.caveats()))
-        return replace(report, fork=found) if isinstance(found, Fork) else replace(report, what=found)
+        if isinstance(found, Fork):
+            return replace(
+                report, fork=found, unchecked=(Sentence("whether this fork has been repaired since"),)
+            )
+        return replace(report, what=found)
 
     def _refusal(self, kind: InputKind, reason: LogProblem | Violation) -> FileReport:
         problem = file_problem(reason.rule.name, reason.detail) if isinstance(reason, Violation) else reason

@@ -67,6 +67,8 @@ def read_directory(stream: BinaryIO) -> list[Member]:
     members = [_read_entry(stream) for _ in range(count)]
     if stream.tell() != end or any(member.offset >= start for member in members):
         raise _damaged()
+    if min((member.offset for member in members), default=0):  # other programs would show what comes first
+        raise _damaged()
     if sum(member.packed for member in members) > start:
         raise Malformed("the files in the ZIP archive overlap")
     return members

@@ -60,7 +60,8 @@ class _Sources:
 
     def recent_invitation(self) -> str:
         """Return an invitation with the newest roster; the ledger id if no node's address is known."""
-        url = next(filter(URL_FORM.fullmatch, [*self.by_url, *self.rosters[-1].urls.values()]), None)
+        urls = [*self.by_url, *self.rosters[-1].urls.values()]
+        url = next(filter(URL_FORM.fullmatch, urls), self.trust.url)
         return str(invitation_to(url, self.rosters)) if url else self.ledger_id.hex()
 
     def missing(self) -> list[str]:

@@ -54,11 +54,6 @@ def record_facts(report: FileReport) -> list[tuple[str, str]]:
     """Return a label and a text for each proven record; for a receipt or an id, the entry's place."""
     if report.is_by_policy:
         return [(_label("record"), _record_text(report.shown))] if report.shown else []
-    replaced = {
-        report.owners[one.record.record_hash].supersedes
-        for one in report.proven
-        if one.record and report.owners
-    }
     facts = []
     for proven in report.proven:
         if proven.record is None:
@@ -71,7 +66,7 @@ def record_facts(report: FileReport) -> list[tuple[str, str]]:
             )
             facts.append((_label("entry"), text))
         else:
-            label = _label("replaced") if proven.record.record_hash in replaced else _label("record")
+            label = _label("replaced") if proven.record.record_hash in report.replaced else _label("record")
             facts.append((label, _record_text(proven.record.content)))
     return facts
 
