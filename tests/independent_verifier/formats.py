@@ -115,6 +115,10 @@ def is_int(value: Any, low: int = 0, high: int = 2**63 - 1) -> bool:
     return type(value) is int and low <= value <= high
 
 
+def is_hashes(value: Any, most: int) -> bool:
+    return type(value) is list and len(value) <= most and all(map(is_bytes, value))
+
+
 def is_text(value: Any, pattern: str | re.Pattern[str]) -> bool:
     return type(value) is str and re.fullmatch(pattern, value) is not None
 
@@ -227,6 +231,22 @@ def includes(r: bytes, i: int, n: int, path: list[bytes], root: bytes) -> bool:
         return lead(r, i, n, path)[0] == root
     except Bad:
         return False
+
+
+def check_consistency(m: int, old: bytes, n: int, new: bytes, proof: list[bytes]) -> None:
+    need(0 < m <= n and bool(proof) == (m < n))
+    if m == n:
+        need(old == new)
+        return
+    first, *path = [old, *proof] if m.bit_count() == 1 else proof
+    fn, sn = m - 1, n - 1
+    while fn & 1:
+        fn, sn = fn >> 1, sn >> 1
+    sr, left = lead(first, fn, sn + 1, path)
+    fr = first
+    for c in left:
+        fr = H(b"\1" + c + fr)
+    need(fr == old and sr == new)
 
 
 # 6 files

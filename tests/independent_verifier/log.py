@@ -351,7 +351,7 @@ class Writers:
             return "system"
         if key not in self.grants:
             return "author.unknown"
-        grants = [grant for grant, place, by in self.grants[key] if not self._is_void(place, by)]
+        grants = [grant for grant, place, by in self.grants[key] if not self.is_void(place, by)]
         if any(grant["valid_from"] - 1 <= day <= grant["valid_until"] for grant in grants):
             return "staff"
         return (
@@ -367,7 +367,7 @@ class Writers:
     def is_system(self, key: bytes) -> bool:
         return bool(self.cards) and key in self.cards[-1][0]["system_keys"]
 
-    def _is_void(self, place: tuple[int, int], by: bytes) -> bool:
+    def is_void(self, place: tuple[int, int], by: bytes) -> bool:
         return any(
             key == by and place >= (era, index)
             for card, at in self.cards

@@ -71,7 +71,7 @@ class Standing:
         self.log = self._choose_log()
         self.history = self._history_at_end(self.log) if self.log else [EMPTY]
         self.is_gone = not is_named and self.history[-1] == self.newest_final_head
-        self.contradicted = [one for one in self.standing_states if not self._contains(self.history, one)]
+        self.contradicted = [one for one in self.standing_states if not self.is_on_log(one)]
 
         holders = [self._holder(state) for state in self.history if state != EMPTY]
         self.openings = [(holder, holder.state.opening) for holder in holders if holder.state.opening]
@@ -100,6 +100,9 @@ class Standing:
         """Return whether the history contains a state of a size above 0."""
         era, size, _ = state
         return any(own[0] == era and own[1] >= size and self._holder(own).has(state) for own in history)
+
+    def is_on_log(self, state: Head) -> bool:
+        return self._contains(self.history, state)
 
     def _final_history(self) -> History:
         """Return no states unless the newest final head is available."""
@@ -183,7 +186,7 @@ class Standing:
 
     def kind_of(self, branch: BranchVerifier) -> str:
         """Return what a proven branch is."""
-        if self._contains(self.history, branch.head):
+        if self.is_on_log(branch.head):
             return "part of the log"
         if branch in self.void or self._lies_beyond(branch.head) or self.is_gone:
             return "ended"

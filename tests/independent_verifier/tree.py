@@ -221,7 +221,7 @@ class BranchVerifier:
     def certify(self, cards: dict[bytes, dict[str, Any]], done: dict[int, int]) -> None:
         """``done``: versions whose transition the eras before hold."""
         self.done = dict(done)
-        held = len(self.state.hashes) if self.state.undecided_at is None else self.state.undecided_at
+        held = self.head[1] if self.state.undecided_at is None else self.state.undecided_at
         for note, size in sorted(self.good, key=lambda one: one[1]):
             if size <= held and self._is_certified(note, size, cards, self.done):
                 self.certified = size

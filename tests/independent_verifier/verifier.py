@@ -1,7 +1,7 @@
 """A verifier of dossiers, written from docs/FORMAT.md alone; it imports nothing of ledger, node or cli.
 
 It shows that the document is complete: ``test_verifier`` gives both verifiers the same files. This module has
-the rosters, the report and section 14; its sibling modules have the other sections. It is short rather than
+the rosters and the report; its sibling modules have the other sections. It is short rather than
 fast, and holds a whole log in memory.
 """
 
@@ -15,19 +15,10 @@ from tests.independent_verifier.formats import (
     Bad,
     Files,
     H,
-    includes,
-    is_bytes,
-    is_int,
-    is_text,
     need,
-    parse_checkpoint,
-    signers,
-    unbase64,
-    unpack,
-    verifies,
     words,
 )
-from tests.independent_verifier.log import DOMAIN, Writers, parse_leaf
+from tests.independent_verifier.log import Writers
 from tests.independent_verifier.roster import check_chain, check_quorum, f, parse_roster, signed_by
 
 UNDECIDED = words(
@@ -174,35 +165,3 @@ def report(problems: list[Any], agents: list[AgencyReading]) -> dict[str, Any]:
         "withheld": private,
         "problems": set(problems),
     }
-
-
-# 14 presentations
-
-
-def check_presentation(data: bytes, ledger_id: bytes, log_key: bytes) -> dict[str, Any]:
-    """Return the shown part of a presentation that fulfils all of section 14; Bad otherwise."""
-    need(len(data) <= 155879)
-    head, _, checkpoint = data.partition(b"\n\n")
-    need(head.isascii())
-    lines = head.decode().split("\n")
-    need(len(lines) >= 3 and lines[0] == "c2sp.org/tlog-proof@v1" and lines[1].startswith("extra "))
-    need(lines[2].startswith("index ") and is_text(lines[2][6:], "0|[1-9][0-9]{0,18}"))
-    hashes, raw = [unbase64(line) for line in lines[3:]], unbase64(lines[1][6:])
-    extra = unpack(raw, 65535)
-    need(len(hashes) <= 63 and all(map(is_bytes, hashes)) and type(extra) is dict)
-    need(set(extra) == {"leaf", "owner_hash", "path", "position", "shown"} and is_bytes(extra["owner_hash"]))
-    need(type(extra["path"]) is list and len(extra["path"]) <= 12 and all(map(is_bytes, extra["path"])))
-    need(type(extra["leaf"]) is bytes and is_int(extra["position"]) and type(extra["shown"]) is bytes)
-    leaf, shown = parse_leaf(extra["leaf"]), unpack(extra["shown"], 16384)
-    need(type(shown) is dict and set(shown) == {"salt", "kind", "period", "fields"})
-    need(is_bytes(shown["salt"], 16))
-    need(all(type(shown[key]) is str and 1 <= len(shown[key]) <= 40 for key in ("kind", "period")))
-    need(type(shown["fields"]) is dict)
-    origin, size, root, note = parse_checkpoint(checkpoint)
-    signers(note, {origin: log_key})
-    need(includes(H(b"\0" + extra["leaf"]), int(lines[2][6:]), size, hashes, root))
-    need(verifies(leaf["author"], DOMAIN + leaf["raw"], leaf["signature"]) and leaf["ledger"] == ledger_id)
-    need(not leaf["public"] and leaf["agency"] == origin.split("/")[1])
-    record = H(b"\0" + extra["owner_hash"] + H(extra["shown"]))
-    need(includes(record, extra["position"], leaf["count"], extra["path"], leaf["root"]))
-    return shown  # type: ignore[no-any-return]

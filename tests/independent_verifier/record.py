@@ -1,0 +1,181 @@
+"""The independent verifier, sections 14 and 14.2 of docs/FORMAT.md: claims, and the verdict on one record.
+
+It leaves out awards, and checks a field of the format ``line`` only for its length.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from jsonschema import Draft202012Validator
+
+from tests.independent_verifier.eras import shown as signed_entries
+from tests.independent_verifier.excerpt import Excerpt, Place, era_in, parse_plain_checkpoint, row
+from tests.independent_verifier.formats import (
+    H,
+    includes,
+    is_bytes,
+    is_hashes,
+    is_text,
+    key_id,
+    need,
+    unbase64,
+    unpack,
+    words,
+)
+from tests.independent_verifier.tree import Claim as Checkpoint
+
+WITHDRAWALS = [{"reason_code": code} for code in words("entered_in_error misfiled decision_changed court")]
+
+Leaf = dict[str, Any]
+
+
+class Claim(NamedTuple):
+    """A bare id has only the first field, and a receipt lacks the last."""
+
+    entry_id: bytes
+    leaf: Leaf | None = None
+    checkpoint: Checkpoint | None = None
+    record: dict[str, Any] | None = None
+
+
+# 14 claims
+
+
+def parse_claim(data: bytes) -> Claim:
+    """Return what a receipt or a record proof claims; raise `Bad` unless it is consistent in itself."""
+    head, _, note = data.partition(b"\n\n")
+    need(len(data) <= 1_138_919 and head.isascii())
+    lines = head.decode().split("\n")
+    need(len(lines) >= 3 and lines[0] == "c2sp.org/tlog-proof@v1" and lines[1].startswith("extra "))
+    need(is_text(lines[2], "index (0|[1-9][0-9]{0,18})"))
+    raw = unbase64(lines[1].removeprefix("extra "))
+    extra = unpack(raw, 65535)
+    is_receipt = type(extra) is not dict
+    leaf_bytes = raw if is_receipt else extra.get("leaf")
+    need(type(leaf_bytes) is bytes)
+    [leaf] = row(signed_entries([leaf_bytes]), dict)
+
+    checkpoint = parse_plain_checkpoint(note)
+    origin, size, root, _ = checkpoint
+    era_in(origin, f"{origin.partition('/')[0]}/{leaf['agency']}")
+    index = int(lines[2].removeprefix("index "))
+    path = [unbase64(line) for line in lines[3:]]
+    need(is_hashes(path, 63) and includes(H(b"\0" + leaf_bytes), index, size, path, root))
+    record = None if is_receipt else parse_record(extra, leaf)
+    return Claim(leaf["id"], leaf | {"bytes": leaf_bytes}, checkpoint, record)
+
+
+def parse_record(extra: dict[str, Any], leaf: Leaf) -> dict[str, Any]:
+    """Return the shown part of a record proof."""
+    owner = "owner" if "owner" in extra else "owner_hash"
+    need(set(extra) == {"leaf", owner, "path", "position", "shown"})
+    row([extra[owner], extra["position"], extra["shown"]], bytes, int, bytes)
+    owner_hash = H(extra[owner]) if owner == "owner" else extra[owner]
+    need(is_bytes(owner_hash) and is_hashes(extra["path"], 12) and not leaf["public"])
+    record_hash = H(b"\0" + owner_hash + H(extra["shown"]))
+    need(includes(record_hash, extra["position"], leaf["count"], extra["path"], leaf["root"]))
+    record = unpack(extra["shown"], 16384)
+    need(type(record) is dict and set(record) == {"salt", "kind", "period", "fields"})
+    need(is_bytes(record["salt"], 16) and type(record["fields"]) is dict)
+    need(all(is_text(record[key], "(?s).{1,40}") for key in ("kind", "period")))
+    return record
+
+
+# 14.2 the verdict
+
+
+def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> tuple[set[str], Place | None]:
+    """Return the broken rules, and the entry's place if an excerpt shows it. There is at least one excerpt."""
+    if claim.leaf and claim.leaf["ledger"] != excerpts[0].ledger_id:
+        return {"record.proof"}, None
+    newest_era = max(excerpt.confirmed_end[0] for excerpt in excerpts)
+    rules = {rule for excerpt in excerpts for rule in forks_of(excerpt, claim, newest_era)}
+    counting = {excerpt: leaves_that_count(excerpt, newest_era) for excerpt in excerpts}
+    showing = {one: leaf for one in excerpts for leaf in counting[one] if leaf["id"] == claim.entry_id}
+    if not showing:
+        return rules or {"log.missing"}, None
+
+    best = max(showing, key=lambda one: (showing[one]["place"] < one.confirmed_end, one.confirmed_end))
+    leaf = showing[best]
+    is_confirmed = leaf["place"] < best.confirmed_end
+    if claim.checkpoint and not best.has_signed(claim.checkpoint) and not may_be_rival(claim, leaf, best):
+        rules.add("record.proof")
+    if claim.record and not any(fits(claim.record, leaf, roster) for roster in best.versions):
+        rules.add("record.proof")
+    grants = {grant for its_leaf in showing.values() for grant in grants_for(its_leaf)}
+    if any(reports_theft(counting[one], its_leaf, grants) for one, its_leaf in showing.items()):
+        rules.add("record.disputed" if is_confirmed else "record.proof")
+    if level == "certified" and not is_confirmed:
+        rules.add("log.level")
+    return rules, leaf["place"]
+
+
+def leaves_that_count(excerpt: Excerpt, newest_era: int) -> list[Leaf]:
+    is_outdated = excerpt.confirmed_end[0] < newest_era
+    return [leaf for leaf in excerpt.leaves if not is_outdated or leaf["place"] < excerpt.confirmed_end]
+
+
+def forks_of(excerpt: Excerpt, claim: Claim, newest_era: int) -> set[str]:
+    """Step 2."""
+    forks = set(excerpt.forks)
+    if claim.checkpoint and excerpt.is_contradicted_by(claim.checkpoint):
+        forks.add(("log.forked", era_in(claim.checkpoint[0], excerpt.name)))
+    is_excused = excerpt.confirmed_end[0] < newest_era and not excerpt.standing.contradicted
+    return {rule for rule, era in forks if not (is_excused and era < newest_era)}
+
+
+def may_be_rival(claim: Claim, leaf: Leaf, excerpt: Excerpt) -> bool:
+    """The exception of step 4."""
+    origin, _, _, (_, lines) = claim.checkpoint
+    if (
+        leaf["place"][0] == 1
+        or leaf["bytes"] == claim.leaf["bytes"]
+        or not origin.startswith(f"{excerpt.name}/")
+    ):
+        return False
+    known = {(origin, key_id(origin, 1, key)) for key in excerpt.log_keys(era_in(origin, excerpt.name))}
+    return not any(line[:2] in known for line in lines)
+
+
+def fits(record: dict[str, Any], leaf: Leaf, roster: dict[str, Any]) -> bool:
+    """Step 5."""
+    kind = roster["record_schema"]["kinds"].get(record["kind"])
+    if kind is None:
+        return False
+    schema = Draft202012Validator(kind["schema"], format_checker=Draft202012Validator.FORMAT_CHECKER)
+    if record["fields"] not in WITHDRAWALS and not schema.is_valid(record["fields"]):
+        return False
+    writers = kind["writers"] + kind.get("variant", kind)["writers"]
+    is_system = leaf["who"].is_system(leaf["author"])
+    may_write = any((role == "system") == is_system for role, _ in writers)
+    return may_write and is_period(record["period"], record["fields"].get(kind["period_from"]))
+
+
+def is_period(period: str, dated: str | None) -> bool:
+    """``dated`` is the value of the field that ``period_from`` names: a school year, or a date."""
+    if not is_text(period, "20[0-9]{2}/20[0-9]{2}"):
+        return False
+    first, second = map(int, period.split("/"))
+    if dated is None or "/" in dated:
+        return second == first + 1 and dated in (None, period)
+    return second == first + 1 and f"{first}-09-01" <= dated < f"{second}-09-01"
+
+
+def grants_for(leaf: Leaf) -> set[tuple[Place, bytes]]:
+    """Return place and author of the shown grants that precede a leaf and cover its day."""
+    day = leaf["hour"] // 24
+    grants = leaf["who"].grants.get(leaf["author"], ())
+    return {
+        (place, by) for grant, place, by in grants if grant["valid_from"] - 1 <= day <= grant["valid_until"]
+    }
+
+
+def reports_theft(leaves: list[Leaf], leaf: Leaf, grants: set[tuple[Place, bytes]]) -> bool:
+    """Step 6."""
+    records = [record for one in leaves for record in one["records"]]
+    revokes = [one for one in records if one["kind"] == "staff.revoke" and one["key"] == leaf["author"]]
+    if any(one["suspect_from"] and tuple(one["suspect_from"]) <= leaf["place"] for one in revokes):
+        return True
+    is_void = leaves[-1]["who"].is_void
+    return is_void(leaf["place"], leaf["author"]) or (bool(grants) and all(is_void(*one) for one in grants))
