@@ -7,6 +7,7 @@ from typing import Any
 
 from tests.independent_verifier.eras import AgencyReading, is_signed, parse_evidence
 from tests.independent_verifier.formats import (
+    NAME,
     Files,
     H,
     check_consistency,
@@ -50,16 +51,20 @@ def row(value: Any, *types: type) -> list[Any]:
     return value
 
 
-def era_in(origin: str, name: str) -> int:
-    """Return the era of an origin that begins with ``name``, which is ledger and agency."""
+def era_in(origin: str, name: str = "") -> int:
+    """Return the era of an origin. With ``name``, it must be of this ledger and agency."""
     start, _, era = origin.rpartition("/")
-    need(start == name and is_text(era, "[1-9][0-9]{0,3}"))
+    need(is_text(origin, f"{NAME.pattern}/{NAME.pattern}/[1-9][0-9]{{0,3}}") and name in ("", start))
     return int(era)
 
 
-def parse_plain_checkpoint(raw: Any) -> Claim:
+def parse_notes(items: list[Any]) -> list[Claim]:
+    need(all(type(item) is bytes for item in items))
+    return [parse_checkpoint(item) for item in items]
+
+
+def parse_plain_checkpoint(raw: bytes) -> Claim:
     """Parse a checkpoint that has no extension line."""
-    need(type(raw) is bytes)
     origin, size, root, note = parse_checkpoint(raw)
     need(note[0].count("\n") == 3)
     return origin, size, root, note
@@ -125,9 +130,11 @@ class ShownBranch(BranchVerifier):
             leaf["who"] = self.state.who
         signers(note, {origin: self.card["log_key"]})
         self.whos = {size: self.last_below(size)["who"] for size in self.roots}
-        for its_origin, size, root, certificate in map(parse_plain_checkpoint, certificates):
-            need(its_origin == origin and self.has((self.era, size, root)))
-            self.good.append((certificate, size))
+        self.certificates = parse_notes(certificates)
+        for its_origin, size, root, certificate in self.certificates:
+            need(self.has((era_in(its_origin), size, root)))
+            if its_origin == origin:
+                self.good.append((certificate, size))
 
     def _read_shown(self, leaves: list[Any]) -> None:
         _, size, root = self.head
@@ -188,10 +195,10 @@ class Excerpt(AgencyReading):
         version, branches, cards, evidence, unexplained = row(
             unpack(raw, 2**24), int, list, bytes, list, list
         )
-        need(version == 1 and all(type(item) is bytes for item in evidence + unexplained))
+        need(version == 1 and all(type(item) is bytes for item in evidence))
         for branch in branches:
             self.logs.append(ShownBranch(branch, self))
-        notes = [parse_checkpoint(note) for note in unexplained]
+        notes = parse_notes(unexplained)
         self._check_roots(sizes, notes)
         self._find_standing(parse_card_entries(cards, self.ledger_id, ledger), trusted)
         self._check_newest_final_head()
@@ -204,10 +211,10 @@ class Excerpt(AgencyReading):
     def _check_roots(self, asked: list[int], notes: list[Claim]) -> None:
         """Step 4."""
         wanted = {(head.era, head.size) for head in self.final_heads}
-        wanted |= {(era_in(origin, self.name), size) for origin, size, _, _ in notes}
+        wanted |= {(era_in(origin), size) for origin, size, _, _ in notes}
         for log in self.logs:
             wanted |= {log.head[:2], (log.state.kept or EMPTY)[:2]}
-            wanted |= {(log.era, size) for _, size in log.good}
+            wanted |= {(log.era, size) for _, size, _, _ in log.certificates}
             wanted |= {(log.era, size) for size in asked}
         for log in self.logs:
             need(
@@ -216,11 +223,11 @@ class Excerpt(AgencyReading):
 
     def _leaves_of_log(self) -> list[dict[str, Any]]:
         """Step 6."""
-        leaves = []
-        for state in self.standing.history:
-            if holder := holder_of(state, self.logs):
-                leaves += [leaf for index, leaf in holder.shown.items() if index < state[1]]
-        return leaves
+        leaves = {}
+        for log in self.standing.not_void:
+            kept = self.standing.kept_of(log)
+            leaves |= {leaf["place"]: leaf for index, leaf in log.shown.items() if index < kept}
+        return [leaves[place] for place in sorted(leaves)]
 
     def _find_forks(self, evidence: list[bytes], notes: list[Claim]) -> set[tuple[str, int]]:
         """Step 7."""

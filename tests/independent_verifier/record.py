@@ -1,13 +1,11 @@
 """The independent verifier, sections 14 and 14.2 of docs/FORMAT.md: claims, and the verdict on one record.
 
-It leaves out awards, and checks a field of the format ``line`` only for its length.
+It leaves out awards.
 """
 
 from __future__ import annotations
 
 from typing import Any, NamedTuple
-
-from jsonschema import Draft202012Validator
 
 from tests.independent_verifier.eras import shown as signed_entries
 from tests.independent_verifier.excerpt import Excerpt, Place, era_in, parse_plain_checkpoint, row
@@ -21,11 +19,9 @@ from tests.independent_verifier.formats import (
     need,
     unbase64,
     unpack,
-    words,
 )
+from tests.independent_verifier.kinds import fits
 from tests.independent_verifier.tree import Claim as Checkpoint
-
-WITHDRAWALS = [{"reason_code": code} for code in words("entered_in_error misfiled decision_changed court")]
 
 Leaf = dict[str, Any]
 
@@ -85,16 +81,16 @@ def parse_record(extra: dict[str, Any], leaf: Leaf) -> dict[str, Any]:
 # 14.2 the verdict
 
 
-def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> tuple[set[str], Place | None]:
-    """Return the broken rules, and the entry's place if an excerpt shows it. There is at least one excerpt."""
-    if claim.leaf and claim.leaf["ledger"] != excerpts[0].ledger_id:
-        return {"record.proof"}, None
-    newest_era = max(excerpt.confirmed_end[0] for excerpt in excerpts)
+def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> set[str] | Place:
+    """Return the broken rules, or else the place of the proven entry."""
+    if claim.leaf and any(claim.leaf["ledger"] != excerpt.ledger_id for excerpt in excerpts):
+        return {"record.proof"}
+    newest_era = max((excerpt.confirmed_end[0] for excerpt in excerpts), default=1)
     rules = {rule for excerpt in excerpts for rule in forks_of(excerpt, claim, newest_era)}
     counting = {excerpt: leaves_that_count(excerpt, newest_era) for excerpt in excerpts}
-    showing = {one: leaf for one in excerpts for leaf in counting[one] if leaf["id"] == claim.entry_id}
+    showing = {one: leaf for one in excerpts for leaf in counting[one][::-1] if leaf["id"] == claim.entry_id}
     if not showing:
-        return rules or {"log.missing"}, None
+        return rules or {"log.missing"}
 
     best = max(showing, key=lambda one: (showing[one]["place"] < one.confirmed_end, one.confirmed_end))
     leaf = showing[best]
@@ -108,7 +104,7 @@ def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> tuple[set[str], 
         rules.add("record.disputed" if is_confirmed else "record.proof")
     if level == "certified" and not is_confirmed:
         rules.add("log.level")
-    return rules, leaf["place"]
+    return rules or leaf["place"]
 
 
 def leaves_that_count(excerpt: Excerpt, newest_era: int) -> list[Leaf]:
@@ -136,30 +132,6 @@ def may_be_rival(claim: Claim, leaf: Leaf, excerpt: Excerpt) -> bool:
         return False
     known = {(origin, key_id(origin, 1, key)) for key in excerpt.log_keys(era_in(origin, excerpt.name))}
     return not any(line[:2] in known for line in lines)
-
-
-def fits(record: dict[str, Any], leaf: Leaf, roster: dict[str, Any]) -> bool:
-    """Step 5."""
-    kind = roster["record_schema"]["kinds"].get(record["kind"])
-    if kind is None:
-        return False
-    schema = Draft202012Validator(kind["schema"], format_checker=Draft202012Validator.FORMAT_CHECKER)
-    if record["fields"] not in WITHDRAWALS and not schema.is_valid(record["fields"]):
-        return False
-    writers = kind["writers"] + kind.get("variant", kind)["writers"]
-    is_system = leaf["who"].is_system(leaf["author"])
-    may_write = any((role == "system") == is_system for role, _ in writers)
-    return may_write and is_period(record["period"], record["fields"].get(kind["period_from"]))
-
-
-def is_period(period: str, dated: str | None) -> bool:
-    """``dated`` is the value of the field that ``period_from`` names: a school year, or a date."""
-    if not is_text(period, "20[0-9]{2}/20[0-9]{2}"):
-        return False
-    first, second = map(int, period.split("/"))
-    if dated is None or "/" in dated:
-        return second == first + 1 and dated in (None, period)
-    return second == first + 1 and f"{first}-09-01" <= dated < f"{second}-09-01"
 
 
 def grants_for(leaf: Leaf) -> set[tuple[Place, bytes]]:

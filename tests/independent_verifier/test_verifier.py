@@ -24,6 +24,7 @@ from ledger.verify.report import Report, problem_report
 from pledger.dossier import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
+from tests.independent_verifier.record import parse_claim
 from tests.simulator.remembered import worked_out_once
 from tests.support.attacks import Attack
 from tests.support.both_verifiers import agreed, codes, facts
@@ -35,7 +36,18 @@ from tests.support.roster_versions import small_schema
 
 MODULES = [
     f"tests.independent_verifier.{name}"
-    for name in ("verifier", "formats", "roster", "log", "tree", "standing", "eras")
+    for name in (
+        "verifier",
+        "formats",
+        "roster",
+        "log",
+        "tree",
+        "standing",
+        "eras",
+        "excerpt",
+        "kinds",
+        "record",
+    )
 ]
 FLIPS = 150
 
@@ -80,14 +92,13 @@ def test_the_fork_of_the_document_is_open_until_an_era_closes_it() -> None:
 
 def test_the_record_proof_of_the_example_shows_its_record() -> None:
     example = format_example.Example()
-    log_key = format_example.key("log").public_key
-    shown = verifier.check_presentation(example.record_proof, example.roster.hash, log_key)
+    shown = parse_claim(example.record_proof).record
     assert (shown["kind"], shown["fields"]) == ("notice", example.record.fields)
     for at in range(0, len(example.record_proof), 7):
         spoiled = bytearray(example.record_proof)
         spoiled[at] ^= 1
         try:
-            assert verifier.check_presentation(bytes(spoiled), example.roster.hash, log_key) == shown
+            assert parse_claim(bytes(spoiled)).record == shown
         except formats.Bad:
             continue
 
