@@ -7,11 +7,13 @@ cards and roster versions. The number of entries only makes the paths longer.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
+from itertools import islice
 from typing import Generic, Protocol, TypeVar
 
 from ledger.entry import Entry
+from ledger.errors import Malformed, VerificationError
 from ledger.excerpt.form import (
     Excerpt,
     Question,
@@ -22,14 +24,16 @@ from ledger.excerpt.form import (
     root_sizes,
 )
 from ledger.forks.branches import BranchReader, History
+from ledger.forks.evidence import check_evidence
 from ledger.forks.standing import ProvenBranch, Standing
 from ledger.governance.authorization import Authority, grants_on, theft_of
 from ledger.governance.quorum import deciding_terms, format_card_entries, head_in
 from ledger.log.layout import PieceKind
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Head, Place
+from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.merkle import HashReader, Prover, prove_consistency, root_at
-from ledger.tlog.note import Note, format_line, format_note, parse_note
+from ledger.tlog.note import Note, format_line, format_note, is_signed, parse_note, verifier_of
 
 NOTHING = Excerpt(branches=[], cards=format_card_entries([]), evidence=[], unexplained=[])
 """The answer about a log that is not held."""
@@ -145,8 +149,8 @@ class _Cutter(Generic[Branch]):
     def excerpt(self) -> Excerpt:
         """Return what was collected, with the proofs."""
         readers = sorted((branch.reader for branch in self._branches), key=lambda reader: reader.head.era)
-        evidence = list(self._open_pieces(readers, "evidence"))
-        unexplained = list(self._open_pieces(readers, "unexplained"))
+        evidence = list(self._open_pieces(readers, "evidence", self._is_convicting))
+        unexplained = list(self._open_pieces(readers, "unexplained", self._is_contradicting))
         notes = [note for notes in self._notes.values() for note in notes]
         compared = compared_states(readers, self._standing.limits)
         compared += map(head_in, (*notes, *map(parse_note, unexplained)))
@@ -212,11 +216,33 @@ class _Cutter(Generic[Branch]):
                 self._show(history, term.place)
                 self._pinned.update(pin[1] for pin in term.adopt.cards.values() if pin)
 
-    def _open_pieces(self, readers: Iterable[Branch], kind: PieceKind) -> Iterator[bytes]:
-        """Yield the first piece of each era that is not repaired."""
+    def _open_pieces(
+        self, readers: Iterable[Branch], kind: PieceKind, is_proof: Callable[[bytes, int], bool]
+    ) -> Iterator[bytes]:
+        """Yield the first piece that proves a fork, of each era that is not repaired."""
         for era, reader in {reader.head.era: reader for reader in readers}.items():
             if not self._standing.is_repaired(era):
-                yield from self._logs.pieces(reader, kind)[:1]
+                yield from islice((raw for raw in self._logs.pieces(reader, kind) if is_proof(raw, era)), 1)
+
+    def _is_convicting(self, evidence: bytes, era: int) -> bool:
+        """Return whether evidence convicts a shown key. A vote may have replaced the key that it accuses."""
+        log_keys = (branch.log_key for branch in self._branches if branch.head.era == era)
+        try:
+            check_evidence(evidence, self._standing.limits.suspects(era, log_keys))
+        except (Malformed, VerificationError):
+            return False
+        return True
+
+    def _is_contradicting(self, checkpoint: bytes, era: int) -> bool:
+        """Return whether a shown branch refutes a checkpoint by its key. A longer one may just be newer."""
+        note = parse_note(checkpoint)
+        claimed = parse_checkpoint(note.text)
+        return any(
+            branch.reader.root_at(claimed.size) not in (None, claimed.root)
+            and is_signed(note, verifier_of(claimed.origin, branch.log_key))
+            for branch in self._branches
+            if branch.head.era == era and claimed.size > 0
+        )
 
     def _shown(self, branch: Branch, compared: Sequence[Head]) -> ShownBranch:
         head = branch.head

@@ -117,7 +117,12 @@ class Story:
         return self.certified() | {"log/district/1/evidence/0": evidence_of(self.log, self.rival)}
 
     def unexplained(self) -> Files:
-        return self.certified() | {"log/district/1/unexplained/0": self.rival.checkpoint()}
+        longer = cut(self.log)
+        work(longer)
+        return self.certified() | {
+            "log/district/1/unexplained/0": longer.checkpoint(),
+            "log/district/1/unexplained/1": self.rival.checkpoint(),
+        }
 
     def repaired(self) -> Files:
         era = reopened([self.log, self.rival], kept=head_of(self.log.state))
