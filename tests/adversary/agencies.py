@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol
 
+from ledger.excerpt.form import Question
 from ledger.forks.branches import BranchReader
 from ledger.forks.final_head import VoterFacts
 from ledger.forks.standing import Standing
@@ -61,6 +62,9 @@ class Agencies(Protocol):
 
     def dossier(self, name: str) -> Files:
         """Return the files that an auditor exports from a node."""
+
+    def excerpt(self, name: str, question: Question) -> bytes:
+        """Return a node's answer to a question about single entries."""
 
     def key_file(self, name: str) -> bytes:
         """Return the card entries that a node gives to staff."""

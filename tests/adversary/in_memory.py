@@ -6,11 +6,15 @@ Imitated: what a node stores and serves, and how it collects the facts for those
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 
+from ledger.entry import Entry
 from ledger.errors import MissingData
+from ledger.excerpt.cut import cut_excerpt
+from ledger.excerpt.form import Question, format_message
 from ledger.forks import final_head, repair
 from ledger.forks.branches import Branches
 from ledger.forks.reasons import KEY_STOLEN
@@ -18,7 +22,9 @@ from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
 from ledger.forks.witness_rule import HOURS_AHEAD_MAX, LogFacts, timely_size, why_not_cosign
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import format_card_entries
+from ledger.log.layout import PieceKind
 from ledger.origin import ERAS_AHEAD_MAX, Head
+from ledger.tlog.note import Note, parse_note
 from node.reconcile.repair import EraChanges
 from node.witness.pinning import wanted_adopt
 from node.witness.witness import cosignatures_first
@@ -30,7 +36,7 @@ from tests.support.memory_ledger import HOUR, Files, judged
 
 
 class MemoryNode:
-    """What an honest agency holds, and what it has cosigned."""
+    """What an honest agency holds, and what it has cosigned. It serves the product as `HeldLogs`."""
 
     own: State
 
@@ -92,6 +98,26 @@ class MemoryNode:
             certified_size=certified[-1].head.size if certified else 0,
             state_at=lambda size: branch.at(size).log.state,
         )
+
+    def certificates(self, branch: State) -> tuple[Note | None, dict[int, Note]]:
+        newest = None
+        transitions: dict[int, Note] = {}
+        for state in self.known.certified(branch, self.cards):
+            newest = parse_note(self.known.note(state))
+            if state.roster is not state.path[0].roster:
+                transitions.setdefault(state.roster.version, newest)
+        return newest, transitions
+
+    def card_entries(self, hashes: Set[bytes]) -> Iterable[Entry]:
+        first_with: dict[bytes, State] = {}
+        for branch in chain.from_iterable(self.branches.values()):
+            for state in branch.path:
+                first_with.setdefault(state.authority.cards[-1].hash, state)
+        return [first_with[card].entry for card in sorted(hashes & first_with.keys())]
+
+    def pieces(self, branch: State, kind: PieceKind) -> list[bytes]:
+        files = self.claims | trees.evidence_files(self.branches[branch.agency])
+        return [data for path, data in files.items() if path.startswith(f"{branch.log.origin.path}/{kind}/")]
 
     def log_of(self, agency: str) -> State:
         """Return the last state of an agency's log."""
@@ -312,6 +338,9 @@ class InMemory:
         for held in node.branches.values():
             files = trees.with_branches(files, held, node.known, node.cards) | trees.evidence_files(held)
         return judged(files)
+
+    def excerpt(self, name: str, question: Question) -> bytes:
+        return format_message(cut_excerpt(self._nodes[name], question.agency, question))
 
     def key_file(self, name: str) -> bytes:
         node = self._nodes[name]

@@ -1,4 +1,4 @@
-"""The oracle: the six laws of docs/FORMAT.md, section 12.
+"""The oracle: the seven laws of docs/FORMAT.md, section 12.
 
 From the verifier it takes only which branches some files prove, and how far each is cosigned. What should
 count follows from `truth`. The product's `Standing` is the thing that is judged, and never the judge.
@@ -6,21 +6,26 @@ count follows from `truth`. The product's `Standing` is the thing that is judged
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from functools import cached_property, partial
 from itertools import combinations
 from pathlib import Path
 
 from ledger import crypto
 from ledger.errors import LedgerError
+from ledger.excerpt.form import Question
+from ledger.excerpt.view import Informant
+from ledger.excerpt.whole import Answers, read_whole
 from ledger.governance.quorum import parse_card_entries
-from ledger.origin import parse_origin
+from ledger.origin import Place, parse_origin
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.findings import findings_of
 from ledger.verify.ledger import Audit, audit, quiet
 from ledger.verify.report import Level, LogProblem
 from ledger.verify.since import compare_with_earlier, states_of
+from ledger.verify.trust import TrustedSource, trust_in
 from pledger.dossier import archive
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import branches_in
@@ -28,9 +33,10 @@ from tests.adversary import trees
 from tests.adversary.agencies import Agencies
 from tests.adversary.truth import LIAR, Breach, State, Truth
 from tests.independent_verifier import verifier as second_verifier
+from tests.support.both_judges import BothJudges, OurJudge, claim_in, verdict_by
 from tests.support.both_verifiers import facts
 from tests.support.lying import TwoFacedServer
-from tests.support.memory_ledger import Files, MemorySource, judged
+from tests.support.memory_ledger import Files, MemorySource, judged, record
 from tests.support.record_proofs import shown, verify_proof
 
 
@@ -45,6 +51,19 @@ def _is_split(states: Iterable[State]) -> bool:
 
 def _verify_many(batch: Iterable[crypto.SignedMessage]) -> list[bool]:
     return [crypto.is_signature(*message) for message in batch]
+
+
+def _as_in_an_excerpt(whole: Answers) -> Answers:
+    """Return a dossier's answers without what only a reader of all leaves can know.
+
+    That is the absence of an entry, and each fault other than a fork: an invalid leaf elsewhere, the false
+    lists of a repair, a late entry, or missing leaves.
+    """
+    views = []
+    for view in whole.views:
+        forks = [problem for problem in view.problems if problem.code in ("log.forked", "log.unexplained")]
+        views.append(replace(view, problems=forks, informant=Informant("a node")))
+    return Answers(ledger=whole.ledger, views=views)
 
 
 class Dossier:
@@ -84,6 +103,22 @@ class Dossier:
         """The problems other than missing cosignatures."""
         return [problem for problem in self.report.problems if problem.code != "log.level"]
 
+    @cached_property
+    def logged(self) -> dict[bytes | None, State]:
+        """The state after each entry of the liar's log, by the entry's id."""
+        return {state.entry_id: state for state in reversed(self.end.path)}
+
+    @cached_property
+    def last_entries(self) -> tuple[bytes, ...]:
+        """The ids of the last entries of the liar's log, and of a few of his branches."""
+        return tuple(
+            dict.fromkeys(state.entry_id for state in (*self.end.eras(), *self.held[:4]) if state.entry_id)
+        )
+
+    def may_doubt(self, logged: State, ledger: TrustedSource) -> bool:
+        """Return whether an entry's key is reported stolen, or the log's last roster version has retired."""
+        return logged.entry.header.author in self.end.authority.stolen or ledger.is_retired(self.end.roster)
+
     def certified(self, agency: str = LIAR) -> list[State]:
         logs = (
             log for log in self.verifiers[agency].logs if log.is_whole and log.cosignatures.certified.size
@@ -119,9 +154,11 @@ class Laws:
         """``marked`` ends with an honest teacher's mark, of which a family holds a proof."""
         self._truth = truth
         self._mark = marked.entry.header
-        self._proof = shown(marked.log, marked.head.size - 1)
+        self._about_mark = Question(agency=LIAR, entries=(self._mark.entry_id,), sizes=(marked.head.size,))
+        self._proof = shown(marked.log, marked.head.size - 1, record("notice"))
         self._asks_second_verifier = asks_second_verifier
         self._judged: dict[frozenset[tuple[str, bytes]], Dossier] = {}
+        self._read_whole: dict[Dossier, Answers] = {}
         self._earlier: Dossier | None = None
         self._copied: list[Files] = []
         self.last: Dossier | None = None
@@ -160,6 +197,8 @@ class Laws:
                     detail = f"{name} about {agency}: {getattr(ours, answer)}\n{dossier}"
                     require(is_same, f"6 agreed: node and verifier differ in `{answer}`", detail)
             parse_card_entries(agencies.key_file(name), self._truth.world.roster, self._truth.world.ledger_id)
+            if dossier is not self._earlier:
+                self._check_excerpts(partial(agencies.excerpt, name), dossier)
             self._earlier = dossier
         for one, other in combinations(dossiers.values(), 2):
             if set(one.held) == set(other.held) and set(one.certified()) == set(other.certified()):
@@ -340,13 +379,65 @@ class Laws:
             return
         end = dossier.end
         counts = self._mark.entry_id in end.log.entry_ids() and self._mark.author not in end.authority.stolen
-        is_held = any(
-            state.era == 1 and self._mark.entry_id in state.log.entry_ids() for state in dossier.held
+        verdict = verdict_by(self._whole_log(dossier), self._proof, "leaf")
+        require(
+            counts == isinstance(verdict, Place),
+            "6 agreed: the proof differs from the log",
+            f"{verdict}\n{dossier}",
         )
-        source = MemorySource(dossier.files)
-        report = verify_proof(self._proof, source, self._truth.world.ledger_id)
-        is_same = (counts and is_held) == (report.verdict == "verified")
-        require(is_same, f"6 agreed: the proof is {report.verdict}", f"{report.problems}\n{dossier}")
+
+    def _whole_log(self, dossier: Dossier) -> Answers:
+        """Return what the files prove of the mark and the last entries, to a reader who trusts version 1."""
+        if dossier not in self._read_whole:
+            entries = (self._mark.entry_id, *dossier.last_entries)
+            question = Question(agency=LIAR, entries=entries, sizes=self._about_mark.sizes)
+            ledger = trust_in(self._truth.world.ledger_id).admit(
+                MemorySource(dossier.files), dossier.audit.rosters
+            )
+            self._read_whole[dossier] = read_whole(ledger, Informant("dossier"), [question], _verify_many)
+        return self._read_whole[dossier]
+
+    def _check_excerpts(self, ask: Callable[[Question], bytes], dossier: Dossier) -> None:
+        """Ask about the mark with a bare ledger id, and about the last entries with a new invitation."""
+        whole = self._whole_log(dossier)
+        self._check_excerpt(ask, self._about_mark, [self._proof], whole, dossier)
+        ledger = replace(whole.ledger, trusted=whole.ledger.rosters[-1])
+        whole = replace(whole, ledger=ledger, views=[replace(view, ledger=ledger) for view in whole.views])
+        question = Question(agency=LIAR, entries=dossier.last_entries, trusted_version=ledger.trusted.version)
+        self._check_excerpt(ask, question, question.entries, whole, dossier)
+
+    def _check_excerpt(
+        self,
+        ask: Callable[[Question], bytes],
+        question: Question,
+        claims: Iterable[bytes],
+        whole: Answers,
+        dossier: Dossier,
+    ) -> None:
+        """Laws 6 and 7: an honest node's excerpt gives the same verdicts as its dossier."""
+        make_judges = BothJudges if self._asks_second_verifier else OurJudge
+        judges = make_judges(question, whole.ledger, ask(question))
+        require(
+            judges.accepted or not dossier.end.path,
+            "6 agreed: an honest excerpt is refused",
+            f"{judges.refusals}\n{dossier}",
+        )
+        for claim in claims:
+            verdict = judges.verdict(claim, dossier.level)
+            expected = verdict_by(_as_in_an_excerpt(whole), claim, dossier.level)
+            detail = f"by the excerpt {verdict}, by the dossier {expected}\n{dossier}"
+            require(verdict == expected, "6 agreed: excerpt and dossier differ", detail)
+            logged = dossier.logged.get(claim_in(claim).entry_id)
+            if isinstance(verdict, Place):
+                require(
+                    logged and logged.place == verdict, "7 shown: a proven entry is not in the log", detail
+                )
+            elif logged and not dossier.report.problems:
+                require(
+                    dossier.may_doubt(logged, whole.ledger),
+                    "1 kept: an entry of a VERIFIED log is not proven",
+                    detail,
+                )
 
     def _check_since(self, earlier: Dossier, later: Dossier) -> None:
         """Laws 1, 3 and 5 for an auditor who has kept an earlier dossier."""

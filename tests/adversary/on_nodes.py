@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+from ledger.excerpt.form import Question, format_message
 from ledger.forks.final_head import VoterFacts
 from ledger.forks.standing import Standing
 from ledger.tlog.checkpoint import parse_checkpoint
@@ -28,6 +29,7 @@ from node.directory.rosters import save_roster
 from node.gossip.cosigning import format_add_checkpoint
 from node.gossip.pull_schedule import PAUSE_MAX_S
 from node.reconcile import repair
+from node.replicas.excerpts import Excerpts
 from node.service.node import Node
 from node.service.status import routes_of
 from node.service.upgrade import SCHEMAS
@@ -257,6 +259,10 @@ class OnNodes:
         self._record_own_logs()
         source = HttpSource(_Auditor(self._node(name)))
         return dict(archive.members_of(source, self._truth.world.ledger_id, source.branches))
+
+    def excerpt(self, name: str, question: Question) -> bytes:
+        node = self._node(name)
+        return Excerpts(node.stores, node.replicas).answer(format_message(question))
 
     def key_file(self, name: str) -> bytes:
         return self._node(name).replicas.card_entries()

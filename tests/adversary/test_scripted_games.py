@@ -41,6 +41,18 @@ def test_the_founder_cannot_return_to_being_alone(game: Game) -> None:
     game.heal()
 
 
+def test_evidence_against_a_replaced_key_spoils_no_excerpt(game: Game) -> None:
+    """The thief forks era 2, and after the vote the true operator opens an era of the same number."""
+    game.found(size=3)
+    game.draft()
+    game.open(ask="")
+    game.write(ask="")
+    game.write(on=-2, ask="")
+    game.vote(expels=False, may_cut=True)
+    game.heal(expels=False)
+    assert game.laws.last.end.era == 2
+
+
 def test_a_repair_made_alone_stays_closed_when_others_join(game: Game) -> None:
     game.found(size=1)
     game.write()

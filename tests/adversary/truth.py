@@ -21,7 +21,7 @@ from ledger.governance.events import Card
 from ledger.governance.roster import LogEnd, Roster
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import extend, head_of, open_era, reconcile_of
-from ledger.origin import Head, witness_key_name
+from ledger.origin import Head, Place, witness_key_name
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.note import Note, parse_note
@@ -47,7 +47,7 @@ class Breach(AssertionError):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class State:
-    """A log after one of its leaves. It serves the product as a `BranchReader`."""
+    """A log after one of its leaves. It serves the product as a `WholeBranch`."""
 
     log: Log
     before: State | None = None
@@ -65,6 +65,11 @@ class State:
     @property
     def era(self) -> int:
         return self.head.era
+
+    @property
+    def place(self) -> Place:
+        """The place of the last leaf."""
+        return Place(self.era, self.head.size - 1)
 
     @property
     def authority(self) -> Authority:
@@ -97,6 +102,13 @@ class State:
     @cached_property
     def entry(self) -> Entry:
         return parse_leaf(self.log.leaves[-1]).entry
+
+    @cached_property
+    def entry_id(self) -> bytes | None:
+        """None if the last leaf does not parse."""
+        with suppress(Malformed):
+            return self.entry.header.entry_id
+        return None
 
     @cached_property
     def is_chained(self) -> bool:
@@ -133,6 +145,10 @@ class State:
 
     def leaves(self, start: int, end: int) -> Sequence[bytes]:
         return self.log.leaves[start:end]
+
+    def index_of(self, entry_id: bytes) -> int | None:
+        holders = (state for state in self.path if state.era == self.era and state.entry_id == entry_id)
+        return next((state.head.size - 1 for state in holders), None)
 
     def eras(self) -> list[State]:
         """Return the last state of each era of the history, the oldest first."""

@@ -32,27 +32,40 @@ def claim_in(data: bytes) -> Claim:
     return claim_of_id(data) if len(data) == ID_BYTES else parse_claim(data)
 
 
-def view_of(excerpt: bytes, question: Question, ledger: TrustedSource) -> LogView:
-    return check_excerpt(parse_excerpt(excerpt), question, ledger, Informant("a node"))
-
-
 def verdict_by(answers: Answers, data: bytes, level: Level) -> Verdict:
     """Return our verdict on a file or an id."""
     result = judge(claim_in(data), answers, level)
     return {problem.code for problem in result} if isinstance(result, list) else result.logged.place
 
 
-class BothJudges:
-    """Two readers who have asked one question, and got the same answers from some informants."""
+class OurJudge:
+    """A reader who has asked a question, and got the answers of some informants."""
 
     def __init__(self, question: Question, ledger: TrustedSource, *excerpts: bytes) -> None:
-        versions = [_parse_once(roster.raw) for roster in ledger.rosters]
         self._ledger = ledger
-        self._theirs: list[Excerpt] = []
         self.accepted: list[LogView] = []
+        self.refusals: list[str] = []
         for excerpt in excerpts:
-            with suppress(LedgerError):
-                self.accepted.append(view_of(excerpt, question, ledger))
+            try:
+                self.accepted.append(
+                    check_excerpt(parse_excerpt(excerpt), question, ledger, Informant("a node"))
+                )
+            except LedgerError as error:
+                self.refusals.append(str(error))
+
+    def verdict(self, data: bytes, level: Level = "certified") -> Verdict:
+        """Return the verdict on a file or an id."""
+        return verdict_by(Answers(ledger=self._ledger, views=self.accepted), data, level)
+
+
+class BothJudges(OurJudge):
+    """The same reader, who asserts at each step that the independent verifier agrees."""
+
+    def __init__(self, question: Question, ledger: TrustedSource, *excerpts: bytes) -> None:
+        super().__init__(question, ledger, *excerpts)
+        versions = [_parse_once(roster.raw) for roster in ledger.rosters]
+        self._theirs: list[Excerpt] = []
+        for excerpt in excerpts:
             with suppress(Bad):
                 self._theirs.append(Excerpt(excerpt, format_message(question), versions))
         ours = [view.confirmed_end for view in self.accepted]
@@ -60,8 +73,7 @@ class BothJudges:
         assert ours == theirs, f"the accepted excerpts are confirmed up to {ours}, or up to {theirs}"
 
     def verdict(self, data: bytes, level: Level = "certified") -> Verdict:
-        """Return the verdict of both on a file or an id."""
-        ours = verdict_by(Answers(ledger=self._ledger, views=self.accepted), data, level)
+        ours = super().verdict(data, level)
         claim = record.Claim(data) if len(data) == ID_BYTES else record.parse_claim(data)
         result = record.judge(claim, self._theirs, level)
         theirs = result if isinstance(result, set) else Place(*result)

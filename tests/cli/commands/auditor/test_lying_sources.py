@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 
 import pytest
-
-from cli.commands.auditor.export import _Sources
 from cli.commands.auditor.file_verdict import _judge_entry
 from cli.commands.auditor.saved_verdict import judge_saved
+
+from cli.commands.auditor.export import _Sources
 from ledger.errors import LedgerError
 from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
