@@ -142,7 +142,8 @@ class _Cutter(Generic[Branch]):
         key = leaf.header.author
         if key in authority.revoked:
             self._show(self._standing.history, authority.revoked[key])
-        if theft := theft_of(authority, key, place):
+        theft = theft_of(authority, key, place)
+        if theft and self._holders_at(self._standing.history, theft.end):  # else it is not published yet
             self._show(self._standing.history, theft.end)
             self._show_with_rights(authority, theft.start)  # for its date
 
