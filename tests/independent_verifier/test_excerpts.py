@@ -3,30 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 import pytest
 
 from ledger import codec
-from ledger.crypto import verify_many
-from ledger.excerpt.cut import cut_excerpt
-from ledger.excerpt.form import Question, format_message
-from ledger.excerpt.whole import _ReadLogs
+from ledger.excerpt.form import Question
 from ledger.governance.events import Governance, Revoke
-from ledger.log.layout import PieceKind
 from ledger.log.state import head_of
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
 from ledger.tlog.proof import format_proof
-from ledger.verify.ledger import certify_alone, open_agencies
-from ledger.verify.log import LogVerifier
 from ledger.verify.trust import TrustedSource
 from tests.independent_verifier.test_edited_fields import Edits, edited_note, flipped
 from tests.simulator.remembered import worked_out_once
 from tests.support.both_judges import BothJudges, Verdict
+from tests.support.cut_files import excerpt_of
 from tests.support.forked_logs import cut, reopened, replace_root, work
 from tests.support.ledger_files import evidence_of, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World, record, seed
@@ -34,24 +28,6 @@ from tests.support.record_proofs import receipt
 
 MARK = record()
 PLACE = Place(1, 3)
-
-
-@dataclass(frozen=True)
-class LogsWithPieces(_ReadLogs):
-    files: Files
-
-    def pieces(self, branch: LogVerifier, kind: PieceKind) -> list[bytes]:
-        return [data for path, data in self.files.items() if path.startswith(f"{branch.origin.path}/{kind}/")]
-
-
-def excerpt_of(files: Files, question: Question, ledger: TrustedSource) -> bytes:
-    """Return the answer of a node that has these files."""
-    agencies = open_agencies(MemorySource(files), ledger.ledger_id, ledger.rosters, verify_many)
-    for verifier in agencies:
-        verifier.run(is_indexed=True)
-    logs = LogsWithPieces({verifier.agency: verifier for verifier in agencies}, files)
-    certify_alone(logs.agencies[question.agency], agencies, (), with_cosignatures=True)
-    return format_message(cut_excerpt(logs, question.agency, question))
 
 
 def write(log: Log, event: Governance, by: str = "root") -> None:
