@@ -30,6 +30,7 @@ PARTS = (
     "large_log",
     "verifying",
     "replicating",
+    "one_record",
     "storing",
     "appending",
     "flooding",
