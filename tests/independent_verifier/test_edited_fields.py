@@ -5,9 +5,8 @@ The dossier has two roster versions, a closed branch with its evidence, a second
 
 from __future__ import annotations
 
-import base64
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -18,13 +17,12 @@ from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.ledger import verify
 from tests.simulator.remembered import worked_out_once
 from tests.support.both_verifiers import agreed, codes
+from tests.support.edited_notes import Edits, edited_note, flipped
 from tests.support.forked_logs import work
 from tests.support.ledger_files import repaired
 from tests.support.memory_ledger import MemorySource, World
 
 LEDGER_ID, FILES = repaired()
-Edits = Iterator[tuple[str, Any]]
-"""The name of a field, and the whole value with this field edited."""
 
 
 def edited_values(value: Any) -> Edits:
@@ -46,37 +44,6 @@ def edited_values(value: Any) -> Edits:
         yield "", value[:-1] + ("1" if value.endswith("0") else "0")
     else:
         yield "", value + 1 if isinstance(value, int) else 1
-
-
-def flipped(data: bytes, at: int) -> bytes:
-    changed = bytearray(data)
-    changed[at] ^= 1
-    return bytes(changed)
-
-
-def edited_note(raw: bytes) -> Edits:
-    """Edit the three lines of the text, and name, key id, time and signature of each signature line."""
-    lines = raw.decode().split("\n")
-
-    def with_line(at: int, line: str) -> bytes:
-        return "\n".join([*lines[:at], line, *lines[at + 1 :]]).encode()
-
-    def flipped_base64(text: str, at: int) -> str:
-        return base64.b64encode(flipped(base64.b64decode(text), at)).decode()
-
-    yield "origin", with_line(0, lines[0] + "0")
-    for size in {0, int(lines[1]) - 1, int(lines[1]) + 1, 256, 10**6}:
-        yield f"size {size}", with_line(1, str(size))
-    yield "root", with_line(2, flipped_base64(lines[2], 0))
-    for at, line in enumerate(lines[4:-1], 4):
-        dash, name, payload = line.split(" ")
-        sort = "cosignature" if name.endswith("/witness") else "signature"
-        yield f"{sort} of {name}: name", with_line(at, f"{dash} {name}0 {payload}")
-        for field, place in (("key id", 0), ("first bytes", 11), ("last byte", -1)):
-            yield (
-                f"{sort} of {name}: {field}",
-                with_line(at, f"{dash} {name} {flipped_base64(payload, place)}"),
-            )
 
 
 def edited_roster(raw: bytes) -> Edits:

@@ -17,10 +17,10 @@ from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
 from ledger.tlog.proof import format_proof
 from ledger.verify.trust import TrustedSource
-from tests.independent_verifier.test_edited_fields import Edits, edited_note, flipped
 from tests.simulator.remembered import worked_out_once
 from tests.support.both_judges import BothJudges, Verdict
 from tests.support.cut_files import excerpt_of
+from tests.support.edited_notes import Edits, edited_note, flipped
 from tests.support.forked_logs import cut, reopened, replace_root, work
 from tests.support.ledger_files import evidence_of, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World, record, seed
