@@ -8,9 +8,9 @@ from typing import Any
 
 from ledger.days import day_of
 from ledger.errors import LaterLeaf, LedgerError, MissingData, VerificationError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import WANTED_MAX, Question
 from ledger.excerpt.view import Informant, LogView
-from ledger.excerpt.whole import Answers
 from ledger.forks.evidence import Fork, accused_key
 from ledger.origin import Place
 from ledger.proofs.claim import Claim
@@ -24,6 +24,7 @@ from ledger.tlog.policy import NO_QUORUM, Policy, check_quorum
 from ledger.verify.report import (
     InputKind,
     Level,
+    LoggedEntry,
     LogProblem,
     LogReport,
     Report,
@@ -31,6 +32,7 @@ from ledger.verify.report import (
     count_bodies,
     default_level,
     file_problem,
+    with_rosters,
 )
 
 _OF_RECORD = (
@@ -155,7 +157,14 @@ def report_on_claim(kind: InputKind, claim: Claim, answers: Answers, level: Leve
         unchecked.append(_OF_AWARD)
     if claim.receipt and claim.receipt.leaf.hash != proven.logged.leaf.hash:
         unchecked.append(_OF_RIVAL)
-    return replace(report, unchecked=tuple(unchecked), shown=proven.record.content if proven.record else None)
+    return replace(
+        report,
+        unchecked=tuple(unchecked),
+        presented=proven.record.content if proven.record else None,
+        logged=LoggedEntry(
+            place=proven.logged.place, author=proven.logged.author, is_revoked=proven.is_revoked
+        ),
+    )
 
 
 def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: Level | None) -> FileReport:
@@ -165,7 +174,7 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
     problems = [*report.problems, *_unproven_texts(files.values(), answers)]
     try:
         checked = {name: _proven_file(file, answers) for name, file in files.items()}
-    except VerificationError as error:
+    except (MissingData, VerificationError) as error:
         return replace(report, problems=(*problems, problem_of(error)), proven=())
     proven = {name: file for name, file in checked.items() if file is not None}
     convicted = convictions(proven, answers.ledger.rosters)
@@ -173,7 +182,7 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
     if len(files) > 1 and len(proven) < len(files) and not problems:
         text = Sentence("the files cannot be compared, because the log does not confirm the node's inventory")
         problems.append(file_problem("log.missing", text))
-    is_whole = any(file.saved.is_whole for file in proven.values())
+    is_whole = {file.saved.is_whole for file in proven.values() if file.saved.inventory} == {True}
     return replace(
         report,
         problems=tuple(problems),
@@ -192,7 +201,7 @@ def report_by_policy(
         _check_policy(claim, policy, ledger_id, level)
     except LedgerError as error:
         return replace(report, problems=(problem_of(error),))
-    return replace(report, shown=claim.record.content if claim.record else None, unchecked=(_OF_POLICY,))
+    return replace(report, presented=claim.record.content if claim.record else None, unchecked=(_OF_POLICY,))
 
 
 def _check_policy(claim: Claim, policy: Policy, ledger_id: bytes, level: Level | None) -> None:
@@ -207,8 +216,7 @@ def _check_policy(claim: Claim, policy: Policy, ledger_id: bytes, level: Level |
     check_note(receipt.note, [policy.logs[str(receipt.origin)]])
     if claim.award is not None:
         raise MissingData(
-            "a policy file does not contain the key that signs awards: pass a dossier or a node's address "
-            "to --log-keys"
+            "a policy file does not contain the key that signs awards: verify the award without a policy"
         )
     if level == "certified" and policy.quorum == NO_QUORUM:
         raise MissingData("the policy requires no cosignature, so it certifies nothing")
@@ -233,40 +241,35 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         input_kind=kind,
         problems=tuple(dict.fromkeys(problems)),
         warnings=tuple(answers.warnings),
-        caveats=tuple(ledger.caveats()),
-        is_alone=usual == "leaf",
         informants=[who for who in answered if all(who in one.informants for one in proven)],
         silent=answers.silent,
         titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
     )
+    report = with_rosters(report, ledger)
+    views = [one.view for one in proven] or answers.views
+    if views:
+        report = _with_log(report, max(views, key=lambda view: view.confirmed_end), answers.views)
     return _with_proven(report, proven) if proven else report
 
 
 def _with_proven(report: FileReport, proven: Sequence[ProvenRecord]) -> FileReport:
-    view = proven[0].view
     held = sum(one.record is not None for one in proven)
     withheld = sum(one.logged.leaf.header.records_count for one in proven if one.record is None)
-    lost = view.standing.voted_away
     return replace(
         report,
         proven=proven,
-        logs=(_log_line(view),),
         entries=len({one.logged.place for one in proven}),
         records=held + withheld,
         bodies=count_bodies(held=held, withheld=withheld),
         rests_on="quorum" if all(one.confirmation for one in proven) else "owner",
-        repairs=tuple(view.repairs()),
-        voted_away=tuple(
-            VotedAway(origin=str(view.origin(one.era)), size=one.size, root=one.root) for one in lost
-        ),
     )
 
 
-def _log_line(view: LogView) -> LogReport:
+def _with_log(report: FileReport, view: LogView, others: Sequence[LogView]) -> FileReport:
     end = view.standing.end
     origin = view.origin(end.era)
     certified_size = view.confirmed_end.index if view.confirmed_end.era == end.era else 0
-    return LogReport(
+    line = LogReport(
         origin=str(origin),
         agency=origin.agency,
         era=end.era,
@@ -274,6 +277,11 @@ def _log_line(view: LogView) -> LogReport:
         root=end.root,
         certified_size=certified_size,
     )
+    lost = (
+        VotedAway(origin=str(view.origin(head.era)), size=head.size, root=head.root)
+        for head in dict.fromkeys(head for other in others for head in other.standing.voted_away)
+    )
+    return replace(report, logs=(line,), repairs=tuple(view.repairs()), voted_away=tuple(lost))
 
 
 def _unproven_texts(files: Iterable[SavedRecords], answers: Answers) -> Iterator[LogProblem]:
@@ -293,4 +301,4 @@ def _proven_file(saved: SavedRecords, answers: Answers) -> ProvenFile | None:
     """Return a file if the log confirms its records and its inventory. The node's own signatures suffice."""
     results = {name: judge(claim, answers, "leaf") for name, claim in saved.claims.items()}
     proven = {name: result for name, result in results.items() if isinstance(result, ProvenRecord)}
-    return check_inventory(saved, proven, answers.views) if len(proven) == len(results) else None
+    return check_inventory(saved, proven, answers) if len(proven) == len(results) else None
