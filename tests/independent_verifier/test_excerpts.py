@@ -127,6 +127,7 @@ class Story:
             certify(self.log, f"certified/{self.world.roster.version}")
         work(self.log)
         self.log.kept["checkpoint.certified"] = self.log.cosigned(["district", "sport", "arts", "music"])
+        write(self.log, self.log.adopt(cards=self.log.pins()), "system")  # beyond the certificate
         return tree(self.log)
 
     def trusted_transitions(self) -> Files:
