@@ -15,9 +15,10 @@ from pathlib import Path
 
 from ledger import crypto
 from ledger.errors import LedgerError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import Question
 from ledger.excerpt.view import Informant
-from ledger.excerpt.whole import Answers, read_whole
+from ledger.excerpt.whole import read_whole
 from ledger.governance.quorum import parse_card_entries
 from ledger.origin import Place, parse_origin
 from ledger.tlog.tiles import decode_bundle, encode_bundle

@@ -26,6 +26,7 @@ from tests.independent_verifier.log import (
     DOMAIN,
     Head,
     LogPrefix,
+    Writers,
     head_of,
     parse_body,
     parse_header,
@@ -198,6 +199,7 @@ class Excerpt(AgencyReading):
         need(version == 1 and all(type(item) is bytes for item in evidence))
         for branch in branches:
             self.logs.append(ShownBranch(branch, self))
+        need(len({log.head for log in self.logs}) == len(self.logs))
         notes = parse_notes(unexplained)
         self._check_roots(sizes, notes)
         self._find_standing(parse_card_entries(cards, self.ledger_id, ledger), trusted)
@@ -206,7 +208,10 @@ class Excerpt(AgencyReading):
         self.leaves = self._leaves_of_log()
         self.forks = self._find_forks(evidence, notes)
         """Each as rule and era."""
-        self.confirmed_end = max(self._confirmed_ends(versions[trusted - 1]), default=(1, 0))
+        self.confirmations = list(self._find_confirmations(versions[trusted - 1]))
+        """Each as its place, and the last roster version that the log may have adopted before it."""
+        self.confirmed_end = max((end for end, _ in self.confirmations), default=(1, 0))
+        self.who = self.leaves[-1]["who"] if self.leaves else Writers((), (), {}, {})
 
     def _check_roots(self, asked: list[int], notes: list[Claim]) -> None:
         """Step 4."""
@@ -255,12 +260,12 @@ class Excerpt(AgencyReading):
         roots = {log.roots[size] for log in self._not_void(era) if size in log.roots}
         return bool(roots) and root not in roots and not self.standing.is_repaired(era)
 
-    def _confirmed_ends(self, trusted: dict[str, Any]) -> Iterable[Place]:
+    def _find_confirmations(self, trusted: dict[str, Any]) -> Iterable[tuple[Place, int]]:
         for log in self.logs:
             is_on_log = log.certified and self.standing.is_on_log(log.head_at(log.certified))
             if is_on_log and not is_retired(log.whos[log.certified].roster, trusted):
-                yield log.era, log.certified
+                yield (log.era, log.certified), log.whos[log.certified].roster["version"]
         for head in self.final_heads[-1:]:
             before, stating = self.versions[head.version - 2 : head.version]
             if len(before["roots"]) > 1 or self.agency not in stating["roots"]:
-                yield head.era, head.size
+                yield (head.era, head.size), len(self.versions)

@@ -5,6 +5,7 @@ It leaves out awards.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from tests.independent_verifier.eras import shown as signed_entries
@@ -85,40 +86,61 @@ def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> set[str] | Place
     """Return the broken rules, or else the place of the proven entry."""
     if claim.leaf and any(claim.leaf["ledger"] != excerpt.ledger_id for excerpt in excerpts):
         return {"record.proof"}
-    newest_era = max((excerpt.confirmed_end[0] for excerpt in excerpts), default=1)
-    rules = {rule for excerpt in excerpts for rule in forks_of(excerpt, claim, newest_era)}
-    counting = {excerpt: leaves_that_count(excerpt, newest_era) for excerpt in excerpts}
+    cards = [(card, place) for one in excerpts for card, place in one.who.cards if place < one.confirmed_end]
+    newest_card = max(cards, key=lambda pair: pair[1], default=None)
+    rules = set(forks_of(excerpts, claim, newest_card[1][0] if newest_card else 1))
+    counting = {excerpt: leaves_that_count(excerpt, newest_card) for excerpt in excerpts}
     showing = {one: leaf for one in excerpts for leaf in counting[one][::-1] if leaf["id"] == claim.entry_id}
     if not showing:
         return rules or {"log.missing"}
 
-    best = max(showing, key=lambda one: (showing[one]["place"] < one.confirmed_end, one.confirmed_end))
+    all_counting = [leaf for leaves in counting.values() for leaf in leaves]
+    confirming = {one: leaf for one, leaf in showing.items() if confirms(one, leaf, all_counting)}
+    best = max(confirming or showing, key=lambda one: one.confirmed_end)
     leaf = showing[best]
-    is_confirmed = leaf["place"] < best.confirmed_end
-    if claim.checkpoint and not best.has_signed(claim.checkpoint) and not may_be_rival(claim, leaf, best):
-        rules.add("record.proof")
+    rules |= judge_checkpoint(claim, leaf, list(showing))
     if claim.record and not any(fits(claim.record, leaf, roster) for roster in best.versions):
         rules.add("record.proof")
-    grants = {grant for its_leaf in showing.values() for grant in grants_for(its_leaf)}
-    if any(reports_theft(counting[one], its_leaf, grants) for one, its_leaf in showing.items()):
-        rules.add("record.disputed" if is_confirmed else "record.proof")
-    if level == "certified" and not is_confirmed:
+    grants = {grant for its_leaf in (confirming or showing).values() for grant in grants_for(its_leaf)}
+    if any(reports_theft(counting[one], leaf, grants) for one in showing):
+        rules.add("record.disputed" if confirming else "record.proof")
+    if level == "certified" and not confirming:
         rules.add("log.level")
     return rules or leaf["place"]
 
 
-def leaves_that_count(excerpt: Excerpt, newest_era: int) -> list[Leaf]:
-    is_outdated = excerpt.confirmed_end[0] < newest_era
-    return [leaf for leaf in excerpt.leaves if not is_outdated or leaf["place"] < excerpt.confirmed_end]
+def leaves_that_count(excerpt: Excerpt, newest_card: tuple[dict[str, Any], Place] | None) -> list[Leaf]:
+    is_current = newest_card is None or newest_card in excerpt.who.cards
+    return [leaf for leaf in excerpt.leaves if is_current or leaf["place"] < excerpt.confirmed_end]
 
 
-def forks_of(excerpt: Excerpt, claim: Claim, newest_era: int) -> set[str]:
+def confirms(excerpt: Excerpt, leaf: Leaf, counting: list[Leaf]) -> bool:
+    return any(
+        all(other["who"].roster["version"] <= version for other in counting if other["place"] < end)
+        for end, version in excerpt.confirmations
+        if leaf["place"] < end
+    )
+
+
+def forks_of(excerpts: list[Excerpt], claim: Claim, newest_era: int) -> Iterator[str]:
     """Step 2."""
-    forks = set(excerpt.forks)
-    if claim.checkpoint and excerpt.is_contradicted_by(claim.checkpoint):
-        forks.add(("log.forked", era_in(claim.checkpoint[0], excerpt.name)))
-    is_excused = excerpt.confirmed_end[0] < newest_era and not excerpt.standing.contradicted
-    return {rule for rule, era in forks if not (is_excused and era < newest_era)}
+    checkpoints = [excerpt.standing.log.claim for excerpt in excerpts]
+    if claim.checkpoint:
+        checkpoints.append(claim.checkpoint)
+    for excerpt in excerpts:
+        contradicting = filter(excerpt.is_contradicted_by, checkpoints)
+        forks = excerpt.forks | {("log.forked", era_in(origin)) for origin, *_ in contradicting}
+        is_excused = excerpt.confirmed_end[0] < newest_era and not excerpt.standing.contradicted
+        yield from (rule for rule, era in forks if not (is_excused and era < newest_era))
+
+
+def judge_checkpoint(claim: Claim, leaf: Leaf, showing: list[Excerpt]) -> set[str]:
+    """Step 4."""
+    if not claim.checkpoint or any(excerpt.has_signed(claim.checkpoint) for excerpt in showing):
+        return set()
+    if all(log.era < era_in(claim.checkpoint[0]) for excerpt in showing for log in excerpt.standing.not_void):
+        return {"log.missing"}
+    return set() if all(may_be_rival(claim, leaf, excerpt) for excerpt in showing) else {"record.proof"}
 
 
 def may_be_rival(claim: Claim, leaf: Leaf, excerpt: Excerpt) -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from ledger import codec
-from ledger.excerpt.form import Question
+from ledger.excerpt.form import Excerpt, Question, ShownBranch, format_message, parse_excerpt
 from ledger.governance.events import Governance, Revoke
 from ledger.log.state import head_of
 from ledger.origin import Place
@@ -22,7 +22,7 @@ from tests.support.both_judges import BothJudges, Verdict
 from tests.support.cut_files import excerpt_of
 from tests.support.edited_notes import Edits, edited_note, flipped
 from tests.support.forked_logs import cut, reopened, replace_root, work
-from tests.support.ledger_files import evidence_of, tree
+from tests.support.ledger_files import ALL, evidence_of, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World, record, seed
 from tests.support.record_proofs import receipt
 
@@ -216,6 +216,41 @@ def test_bad_news_counts_from_any_informant_that_is_not_outdated(
 ) -> None:
     story = Story()
     assert story.judges(first(story), second(story)).verdict(story.proof) == verdict
+
+
+def test_two_informants_with_different_histories_show_the_fork() -> None:
+    story = Story()
+    work(story.rival)
+    assert story.judges(story.certified(), tree(story.rival)).verdict(story.entry_id) == {"log.forked"}
+
+
+def test_a_replaced_registrar_cannot_report_a_theft() -> None:
+    story = Story()
+    earlier = cut(story.log)
+    honest = story.granted_before_the_theft()
+    story.log = earlier
+    work(earlier)
+    assert story.judges(honest, story.stolen_uncertified()).verdict(story.proof) == PLACE
+
+
+def test_a_second_informant_shows_the_adopt_that_the_first_has_left_out() -> None:
+    story = Story()
+    cards = parse_excerpt(excerpt_of(story.certified(), story.question, story.ledger)).cards
+    story.log.kept = {}
+    story.admit("arts", "music")
+    write(story.log, story.log.adopt(cards=story.log.pins()))
+    honest = excerpt_of(story.uncertified(), story.question, story.ledger)
+    [branch] = parse_excerpt(honest).branches
+    by_founders = ShownBranch(branch.checkpoint, branch.leaves[:-1], branch.roots, [story.log.cosigned(ALL)])
+    lying = format_message(Excerpt(branches=[by_founders], cards=cards, evidence=[], unexplained=[]))
+    assert BothJudges(story.question, story.ledger, lying).verdict(story.proof) == PLACE
+    assert BothJudges(story.question, story.ledger, lying, honest).verdict(story.proof) == {"log.level"}
+
+
+def test_a_receipt_of_a_later_era_is_not_called_false() -> None:
+    story = Story()
+    era = reopened([story.log, story.rival], kept=head_of(story.rival.state))
+    assert story.judges(story.uncertified()).verdict(format_proof(receipt(era, 1)), "leaf") == {"log.missing"}
 
 
 def test_a_proof_from_a_hidden_branch_shows_the_fork() -> None:

@@ -6,9 +6,9 @@ from contextlib import suppress
 from functools import lru_cache
 
 from ledger.errors import LedgerError
+from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import Question, format_message, parse_excerpt
 from ledger.excerpt.view import Informant, LogView, check_excerpt
-from ledger.excerpt.whole import Answers
 from ledger.origin import Place
 from ledger.proofs.claim import Claim, claim_of_id, parse_claim
 from ledger.proofs.judge import judge

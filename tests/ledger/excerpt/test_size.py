@@ -35,6 +35,7 @@ def test_the_cards_and_two_excerpts_are_small(agencies: int, bytes_max: int) -> 
         agency=log.agency, entries=(entry_id,), sizes=(5,), known_cards=tuple(card.hash for card in cards)
     )
     excerpt = excerpt_of(files, question, ledger)
-    assert check_excerpt(parse_excerpt(excerpt), question, ledger, Informant(""), cards).confirms(entry_id)
+    view = check_excerpt(parse_excerpt(excerpt), question, ledger, Informant(""), cards)
+    assert view.entries[entry_id].place < view.confirmed_end
     total_bytes = len(card_entries) + AGENCIES_WANTED * len(format_message(question) + excerpt)
     assert total_bytes < bytes_max

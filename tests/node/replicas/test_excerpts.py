@@ -42,7 +42,8 @@ def cost_at(node: Node, entry_id: bytes, era: Era) -> Cost:
     database._connection.set_trace_callback(None)
     ledger = trust_in_own(list(node.rosters), "").admit(MemorySource({}), ())
     [view] = OurJudge(question, ledger, excerpt).accepted
-    assert view.confirms(entry_id) and view.confirmed_end.era == era.number
+    assert view.entries[entry_id].place < view.confirmed_end
+    assert view.confirmed_end.era == era.number
     leaves = sum(len(branch.leaves) for branch in parse_excerpt(excerpt).branches)
     return Cost(len(excerpt), leaves, len(statements))
 
