@@ -1,0 +1,175 @@
+"""The independent verifier, sections 14 and 14.2 of docs/FORMAT.md: claims, and the verdict on one record.
+
+It leaves out awards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from tests.independent_verifier.eras import shown as signed_entries
+from tests.independent_verifier.excerpt import Excerpt, Place, era_in, parse_plain_checkpoint, row
+from tests.independent_verifier.formats import (
+    H,
+    includes,
+    is_bytes,
+    is_hashes,
+    is_text,
+    key_id,
+    need,
+    unbase64,
+    unpack,
+)
+from tests.independent_verifier.kinds import fits
+from tests.independent_verifier.tree import Claim as Checkpoint
+
+Leaf = dict[str, Any]
+
+
+class Claim(NamedTuple):
+    """A bare id has only the first field, and a receipt lacks the last."""
+
+    entry_id: bytes
+    leaf: Leaf | None = None
+    checkpoint: Checkpoint | None = None
+    record: dict[str, Any] | None = None
+
+
+# 14 claims
+
+
+def parse_claim(data: bytes) -> Claim:
+    """Return what a receipt or a record proof claims; raise `Bad` unless it is consistent in itself."""
+    head, _, note = data.partition(b"\n\n")
+    need(len(data) <= 1_138_919 and head.isascii())
+    lines = head.decode().split("\n")
+    need(len(lines) >= 3 and lines[0] == "c2sp.org/tlog-proof@v1" and lines[1].startswith("extra "))
+    need(is_text(lines[2], "index (0|[1-9][0-9]{0,18})"))
+    raw = unbase64(lines[1].removeprefix("extra "))
+    extra = unpack(raw, 65535)
+    is_receipt = type(extra) is not dict
+    leaf_bytes = raw if is_receipt else extra.get("leaf")
+    need(type(leaf_bytes) is bytes)
+    [leaf] = row(signed_entries([leaf_bytes]), dict)
+
+    checkpoint = parse_plain_checkpoint(note)
+    origin, size, root, _ = checkpoint
+    era_in(origin, f"{origin.partition('/')[0]}/{leaf['agency']}")
+    index = int(lines[2].removeprefix("index "))
+    path = [unbase64(line) for line in lines[3:]]
+    need(is_hashes(path, 63) and includes(H(b"\0" + leaf_bytes), index, size, path, root))
+    record = None if is_receipt else parse_record(extra, leaf)
+    return Claim(leaf["id"], leaf | {"bytes": leaf_bytes}, checkpoint, record)
+
+
+def parse_record(extra: dict[str, Any], leaf: Leaf) -> dict[str, Any]:
+    """Return the shown part of a record proof."""
+    owner = "owner" if "owner" in extra else "owner_hash"
+    need(set(extra) == {"leaf", owner, "path", "position", "shown"})
+    row([extra[owner], extra["position"], extra["shown"]], bytes, int, bytes)
+    owner_hash = H(extra[owner]) if owner == "owner" else extra[owner]
+    need(is_bytes(owner_hash) and is_hashes(extra["path"], 12) and not leaf["public"])
+    record_hash = H(b"\0" + owner_hash + H(extra["shown"]))
+    need(includes(record_hash, extra["position"], leaf["count"], extra["path"], leaf["root"]))
+    record = unpack(extra["shown"], 16384)
+    need(type(record) is dict and set(record) == {"salt", "kind", "period", "fields"})
+    need(is_bytes(record["salt"], 16) and type(record["fields"]) is dict)
+    need(all(is_text(record[key], "(?s).{1,40}") for key in ("kind", "period")))
+    return record
+
+
+# 14.2 the verdict
+
+
+def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> set[str] | Place:
+    """Return the broken rules, or else the place of the proven entry."""
+    if claim.leaf and any(claim.leaf["ledger"] != excerpt.ledger_id for excerpt in excerpts):
+        return {"record.proof"}
+    cards = [(card, place) for one in excerpts for card, place in one.who.cards if place < one.confirmed_end]
+    newest_card = max(cards, key=lambda pair: pair[1], default=None)
+    rules = set(forks_of(excerpts, claim, newest_card[1][0] if newest_card else 1))
+    counting = {excerpt: leaves_that_count(excerpt, newest_card) for excerpt in excerpts}
+    showing = {one: leaf for one in excerpts for leaf in counting[one][::-1] if leaf["id"] == claim.entry_id}
+    if not showing:
+        return rules or {"log.missing"}
+
+    all_counting = [leaf for leaves in counting.values() for leaf in leaves]
+    confirming = {one: leaf for one, leaf in showing.items() if confirms(one, leaf, all_counting)}
+    best = max(confirming or showing, key=lambda one: one.confirmed_end)
+    leaf = showing[best]
+    rules |= judge_checkpoint(claim, leaf, list(showing))
+    if claim.record and not any(fits(claim.record, leaf, roster) for roster in best.versions):
+        rules.add("record.proof")
+    grants = {grant for its_leaf in (confirming or showing).values() for grant in grants_for(its_leaf)}
+    if any(reports_theft(counting[one], leaf, grants) for one in showing):
+        rules.add("record.disputed" if confirming else "record.proof")
+    if level == "certified" and not confirming:
+        rules.add("log.level")
+    return rules or leaf["place"]
+
+
+def leaves_that_count(excerpt: Excerpt, newest_card: tuple[dict[str, Any], Place] | None) -> list[Leaf]:
+    is_current = newest_card is None or newest_card in excerpt.who.cards
+    return [leaf for leaf in excerpt.leaves if is_current or leaf["place"] < excerpt.confirmed_end]
+
+
+def confirms(excerpt: Excerpt, leaf: Leaf, counting: list[Leaf]) -> bool:
+    return any(
+        all(other["who"].roster["version"] <= version for other in counting if other["place"] < end)
+        for end, version in excerpt.confirmations
+        if leaf["place"] < end
+    )
+
+
+def forks_of(excerpts: list[Excerpt], claim: Claim, newest_era: int) -> Iterator[str]:
+    """Step 2."""
+    checkpoints = [excerpt.standing.log.claim for excerpt in excerpts]
+    if claim.checkpoint:
+        checkpoints.append(claim.checkpoint)
+    for excerpt in excerpts:
+        contradicting = filter(excerpt.is_contradicted_by, checkpoints)
+        forks = excerpt.forks | {("log.forked", era_in(origin)) for origin, *_ in contradicting}
+        is_excused = excerpt.confirmed_end[0] < newest_era and not excerpt.standing.contradicted
+        yield from (rule for rule, era in forks if not (is_excused and era < newest_era))
+
+
+def judge_checkpoint(claim: Claim, leaf: Leaf, showing: list[Excerpt]) -> set[str]:
+    """Step 4."""
+    if not claim.checkpoint or any(excerpt.has_signed(claim.checkpoint) for excerpt in showing):
+        return set()
+    if all(log.era < era_in(claim.checkpoint[0]) for excerpt in showing for log in excerpt.standing.not_void):
+        return {"log.missing"}
+    return set() if all(may_be_rival(claim, leaf, excerpt) for excerpt in showing) else {"record.proof"}
+
+
+def may_be_rival(claim: Claim, leaf: Leaf, excerpt: Excerpt) -> bool:
+    """The exception of step 4."""
+    origin, _, _, (_, lines) = claim.checkpoint
+    if (
+        leaf["place"][0] == 1
+        or leaf["bytes"] == claim.leaf["bytes"]
+        or not origin.startswith(f"{excerpt.name}/")
+    ):
+        return False
+    known = {(origin, key_id(origin, 1, key)) for key in excerpt.log_keys(era_in(origin, excerpt.name))}
+    return not any(line[:2] in known for line in lines)
+
+
+def grants_for(leaf: Leaf) -> set[tuple[Place, bytes]]:
+    """Return place and author of the shown grants that precede a leaf and cover its day."""
+    day = leaf["hour"] // 24
+    grants = leaf["who"].grants.get(leaf["author"], ())
+    return {
+        (place, by) for grant, place, by in grants if grant["valid_from"] - 1 <= day <= grant["valid_until"]
+    }
+
+
+def reports_theft(leaves: list[Leaf], leaf: Leaf, grants: set[tuple[Place, bytes]]) -> bool:
+    """Step 6."""
+    records = [record for one in leaves for record in one["records"]]
+    revokes = [one for one in records if one["kind"] == "staff.revoke" and one["key"] == leaf["author"]]
+    if any(one["suspect_from"] and tuple(one["suspect_from"]) <= leaf["place"] for one in revokes):
+        return True
+    is_void = leaves[-1]["who"].is_void
+    return is_void(leaf["place"], leaf["author"]) or (bool(grants) and all(is_void(*one) for one in grants))
