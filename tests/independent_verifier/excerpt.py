@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
+from copy import copy
 from typing import Any
 
 from tests.independent_verifier.eras import AgencyReading, is_signed, parse_evidence
 from tests.independent_verifier.formats import (
     NAME,
+    Bad,
     Files,
     H,
     check_consistency,
@@ -26,7 +30,6 @@ from tests.independent_verifier.log import (
     DOMAIN,
     Head,
     LogPrefix,
-    Writers,
     head_of,
     parse_body,
     parse_header,
@@ -95,47 +98,58 @@ def parse_card_entries(raw: bytes, ledger_id: bytes, ledger: str) -> dict[bytes,
 class ShownPrefix(LogPrefix):
     """The state after leaves with gaps between them (step 3)."""
 
-    def take(self, leaf: dict[str, Any], index: int) -> None:
-        need(not self._judge_entry(leaf, index, leaf["prev"], is_moved=1 <= index <= self.announced))
+    def take(self, leaf: dict[str, Any], index: int) -> bool:
+        """Return whether the leaf is valid. An invalid one has no effect."""
+        if self._judge_entry(leaf, index, leaf["prev"], is_moved=1 <= index <= self.announced):
+            return False
         self.hour = leaf["hour"]
+        return True
 
     def _judge_moved(self, *, is_moved: bool) -> set[str]:
         return set()
 
 
-class ShownBranch(BranchVerifier):
-    """A branch of which only some leaves and some roots are known (steps 1 to 3)."""
+class Part:
+    """The leaves, roots and certificates that lie below one checkpoint (step 1)."""
 
-    has_valid_opening = True
-    is_proven = True
-    state: ShownPrefix
-    claim: Claim
-
-    def __init__(self, value: Any, excerpt: Excerpt) -> None:
+    def __init__(self, value: Any, name: str) -> None:
         checkpoint, leaves, states, certificates = row(value, bytes, list, list, list)
-        claim = parse_plain_checkpoint(checkpoint)
-        origin, _, _, note = claim
-        era_in(origin, excerpt.name)
-        super().__init__(
-            excerpt.files, ShownPrefix(excerpt.ledger_id, origin, excerpt.rosters), excerpt.versions
-        )
-        self.claim = claim
+        self.claim = parse_plain_checkpoint(checkpoint)
+        self.era = era_in(self.claim[0], name)
+        self.head = (self.era, *self.claim[1:3])
         self.shown: dict[int, dict[str, Any]] = {}
-        """The leaves by index, each with its bytes, its place, its records, and the writers after it."""
+        """The leaves by index, each with its bytes, its place and its records."""
         self._read_shown(leaves)
         self._read_states(states)
-        if self.era > 1:
-            self._start_on(excerpt.logs)
-        for index, leaf in self.shown.items():
-            self.state.take(leaf, index)
-            leaf["who"] = self.state.who
-        signers(note, {origin: self.card["log_key"]})
-        self.whos = {size: self.last_below(size)["who"] for size in self.roots}
         self.certificates = parse_notes(certificates)
-        for its_origin, size, root, certificate in self.certificates:
-            need(self.has((era_in(its_origin), size, root)))
-            if its_origin == origin:
-                self.good.append((certificate, size))
+        need(all(self.has((era_in(origin), size, root)) for origin, size, root, _ in self.certificates))
+        reconciles = [one for one in self.shown[0]["records"] if one["kind"] == "log.reconcile"]
+        self.kept = head_of(reconciles[0]["kept"]) if reconciles else EMPTY
+
+    def has(self, head: Head) -> bool:
+        era, size, root = head
+        return era == self.era and self.roots.get(size) == root
+
+    def lacks_roots(self, parts: list[Part], more: Iterable[tuple[int, int]] = ()) -> bool:
+        """Return whether it cannot be compared with some branches, or with ``more`` eras and sizes."""
+        wanted = set(more)
+        for part in parts:
+            wanted |= {part.head[:2], part.kept[:2]}
+            wanted |= {(part.era, size) for _, size, _, _ in part.certificates}
+        return any(
+            size not in self.roots for era, size in wanted if era == self.era and 1 <= size <= self.head[1]
+        )
+
+    def completed_by(self, others: list[Part]) -> Part:
+        part = copy(self)
+        for other in others:
+            common = max(
+                (size for size, root in other.roots.items() if part.has((other.era, size, root))), default=0
+            )
+            part.shown = part.shown | {index: leaf for index, leaf in other.shown.items() if index < common}
+            part.roots = part.roots | {size: root for size, root in other.roots.items() if size <= common}
+            part.certificates = part.certificates + [one for one in other.certificates if one[1] <= common]
+        return part
 
     def _read_shown(self, leaves: list[Any]) -> None:
         _, size, root = self.head
@@ -157,9 +171,42 @@ class ShownBranch(BranchVerifier):
             check_consistency(size, root, own_size, own_root, proof)
             self.roots[size] = root
 
+
+class ShownBranch(BranchVerifier):
+    """A part whose leaves are judged (steps 2 and 3). The constructor raises `Bad` for an invalid opening."""
+
+    has_valid_opening = True
+    is_proven = True
+    state: ShownPrefix
+    claim: Claim
+
+    def __init__(self, part: Part, log: ShownLog) -> None:
+        origin, _, _, note = part.claim
+        super().__init__(log.files, ShownPrefix(log.ledger_id, origin, log.rosters), log.versions)
+        self.part = part
+        self.claim = part.claim
+        self.roots = part.roots
+        self.shown: dict[int, dict[str, Any]] = {}
+        """The valid leaves by index, each with the writers after it."""
+        if self.era > 1:
+            self._start_on(log.logs)
+        for index, leaf in sorted(part.shown.items()):
+            if self.state.take(leaf, index):
+                self.shown[index] = leaf | {"who": self.state.who}
+            need(0 in self.shown)
+        signers(note, {origin: self.card["log_key"]})
+        self.whos = {size: self.last_below(size)["who"] for size in self.roots}
+        self.good = [(note, size) for its_origin, size, _, note in part.certificates if its_origin == origin]
+
+    def without_junk(self) -> Part:
+        part = copy(self.part)
+        part.certificates = [
+            one for one in part.certificates if one[1] in (self.certified, *self.done.values())
+        ]
+        return part
+
     def _start_on(self, earlier: list[ShownBranch]) -> None:
-        [reconcile] = row([one for one in self.shown[0]["records"] if one["kind"] == "log.reconcile"], dict)
-        kept = head_of(reconcile["kept"])
+        kept = self.part.kept
         self.state.kept = kept
         if kept != EMPTY:
             holder = holder_of(kept, earlier)
@@ -173,78 +220,39 @@ class ShownBranch(BranchVerifier):
 
     @property
     def head(self) -> Head:
-        return self.era, self.claim[1], self.claim[2]
+        return self.part.head
 
     def head_at(self, size: int) -> Head:
         return self.era, size, self.roots[size]
 
     def has(self, head: Head) -> bool:
-        era, size, root = head
-        return era == self.era and self.roots.get(size) == root
+        return self.part.has(head)
 
 
-class Excerpt(AgencyReading):
-    """An accepted excerpt. The constructor raises `Bad` if a reader must refuse it."""
+class ShownLog(AgencyReading):
+    """What one excerpt, or several together, show of a log."""
 
     logs: list[ShownBranch]
 
-    def __init__(self, raw: bytes, question: bytes, versions: list[dict[str, Any]]) -> None:
-        """The question must name the agency, and no card that the asker has already."""
-        _, agency, _, _, sizes, trusted, _ = unpack(question, 2**24)
-        ledger = versions[0]["ledger"]
-        super().__init__(Files({}), versions[0]["hash"], f"{ledger}/{agency}", versions)
-        version, branches, cards, evidence, unexplained = row(
-            unpack(raw, 2**24), int, list, bytes, list, list
-        )
-        need(version == 1 and all(type(item) is bytes for item in evidence))
-        for branch in branches:
-            self.logs.append(ShownBranch(branch, self))
-        need(len({log.head for log in self.logs}) == len(self.logs))
-        notes = parse_notes(unexplained)
-        self._check_roots(sizes, notes)
-        self._find_standing(parse_card_entries(cards, self.ledger_id, ledger), trusted)
+    def _choose_log(self, cards: dict[bytes, dict[str, Any]], trusted: int) -> None:
+        """Steps 5 and 6; raise `Bad` if there is no log."""
+        self.cards = cards
+        self.trusted = trusted
+        self._find_standing(cards, trusted)
         self._check_newest_final_head()
         need(self.standing.log and not self.found)
         self.leaves = self._leaves_of_log()
-        self.forks = self._find_forks(evidence, notes)
+        self.open_branches = [log for log in self.logs if self.standing.kind_of(log) == "open fork"]
+        self.forks = {("log.forked", log.era) for log in self.open_branches}
         """Each as rule and era."""
-        self.confirmations = list(self._find_confirmations(versions[trusted - 1]))
-        """Each as its place, and the last roster version that the log may have adopted before it."""
-        self.confirmed_end = max((end for end, _ in self.confirmations), default=(1, 0))
-        self.who = self.leaves[-1]["who"] if self.leaves else Writers((), (), {}, {})
-
-    def _check_roots(self, asked: list[int], notes: list[Claim]) -> None:
-        """Step 4."""
-        wanted = {(head.era, head.size) for head in self.final_heads}
-        wanted |= {(era_in(origin), size) for origin, size, _, _ in notes}
-        for log in self.logs:
-            wanted |= {log.head[:2], (log.state.kept or EMPTY)[:2]}
-            wanted |= {(log.era, size) for _, size, _, _ in log.certificates}
-            wanted |= {(log.era, size) for size in asked}
-        for log in self.logs:
-            need(
-                all(size in log.roots for era, size in wanted if era == log.era and 1 <= size <= log.head[1])
-            )
+        self.confirmed_end = max(self._confirmations(self.versions[trusted - 1]), default=(1, 0))
 
     def _leaves_of_log(self) -> list[dict[str, Any]]:
-        """Step 6."""
         leaves = {}
         for log in self.standing.not_void:
             kept = self.standing.kept_of(log)
             leaves |= {leaf["place"]: leaf for index, leaf in log.shown.items() if index < kept}
         return [leaves[place] for place in sorted(leaves)]
-
-    def _find_forks(self, evidence: list[bytes], notes: list[Claim]) -> set[tuple[str, int]]:
-        """Step 7."""
-        forks = {("log.forked", log.era) for log in self.logs if self.standing.kind_of(log) == "open fork"}
-        for piece in map(parse_evidence, evidence):
-            era = era_in(piece["origin"], self.name)
-            if not forks and not self.standing.is_repaired(era):
-                self._check_piece(piece, era)
-                forks.add(("log.forked", era))
-        for note in filter(self.is_contradicted_by, notes):
-            forks.add(("log.unexplained", era_in(note[0], self.name)))
-        return forks
 
     def has_signed(self, checkpoint: Claim) -> bool:
         """Return whether the log key of a branch that is not void has signed a checkpoint of its era."""
@@ -260,12 +268,83 @@ class Excerpt(AgencyReading):
         roots = {log.roots[size] for log in self._not_void(era) if size in log.roots}
         return bool(roots) and root not in roots and not self.standing.is_repaired(era)
 
-    def _find_confirmations(self, trusted: dict[str, Any]) -> Iterable[tuple[Place, int]]:
+    def _confirmations(self, trusted: dict[str, Any]) -> Iterable[Place]:
         for log in self.logs:
             is_on_log = log.certified and self.standing.is_on_log(log.head_at(log.certified))
             if is_on_log and not is_retired(log.whos[log.certified].roster, trusted):
-                yield (log.era, log.certified), log.whos[log.certified].roster["version"]
+                yield log.era, log.certified
         for head in self.final_heads[-1:]:
             before, stating = self.versions[head.version - 2 : head.version]
             if len(before["roots"]) > 1 or self.agency not in stating["roots"]:
-                yield (head.era, head.size), len(self.versions)
+                yield head.era, head.size
+
+
+class Excerpt(ShownLog):
+    """An accepted excerpt. The constructor raises `Bad` if a reader must refuse it."""
+
+    def __init__(self, raw: bytes, question: bytes, versions: list[dict[str, Any]]) -> None:
+        """The question must name the agency, and no card that the asker has already."""
+        _, agency, _, _, sizes, trusted, _ = unpack(question, 2**24)
+        ledger = versions[0]["ledger"]
+        super().__init__(Files({}), versions[0]["hash"], f"{ledger}/{agency}", versions)
+        version, branches, cards, evidence, unexplained = row(
+            unpack(raw, 2**24), int, list, bytes, list, list
+        )
+        need(version == 1 and all(type(item) is bytes for item in evidence))
+        parts = [Part(branch, self.name) for branch in branches]
+        need(all(count <= 8 for count in Counter(part.era for part in parts).values()))
+        for part in parts:
+            self.logs.append(ShownBranch(part, self))
+            need(self.logs[-1].shown.keys() == part.shown.keys())
+
+        notes = parse_notes(unexplained)
+        wanted = {(head.era, head.size) for head in self.final_heads}
+        wanted |= {(era_in(origin), size) for origin, size, _, _ in notes}
+        wanted |= {(part.era, size) for part in parts for size in sizes}
+        need(not any(part.lacks_roots(parts, wanted) for part in parts))
+        self._choose_log(parse_card_entries(cards, self.ledger_id, ledger), trusted)
+        self._add_forks(evidence, notes)
+
+    def _add_forks(self, evidence: list[bytes], notes: list[Claim]) -> None:
+        """Step 7."""
+        for piece in map(parse_evidence, evidence):
+            era = era_in(piece["origin"], self.name)
+            if not self.forks and not self.standing.is_repaired(era):
+                self._check_piece(piece, era)
+                self.forks.add(("log.forked", era))
+        for note in filter(self.is_contradicted_by, notes):
+            self.forks.add(("log.unexplained", era_in(note[0], self.name)))
+
+
+class Joined(ShownLog):
+    """The excerpts of several informants. The constructor raises `Bad` if they leave no log."""
+
+    def __init__(self, excerpts: list[Excerpt]) -> None:
+        while True:
+            parts = completed([log.without_junk() for excerpt in excerpts for log in excerpt.logs])
+            lacking = {part.head for part in parts if part.lacks_roots(parts)}
+            if not lacking:
+                break
+            excerpts = [one for one in excerpts if lacking.isdisjoint(log.head for log in one.logs)]
+        need(excerpts)
+        first = excerpts[0]
+        super().__init__(Files({}), first.ledger_id, first.name, first.versions)
+        for part in parts:
+            with suppress(Bad):
+                self.logs.append(ShownBranch(part, self))
+        cards: dict[bytes, dict[str, Any]] = {}
+        for name, card in (item for excerpt in excerpts for item in excerpt.cards.items()):
+            cards.setdefault(name, card | {"authors": set()})["authors"] |= card["authors"]
+        self._choose_log(cards, first.trusted)
+        for excerpt in excerpts:
+            self.forks |= {(rule, era) for rule, era in excerpt.forks if not self.standing.is_repaired(era)}
+
+
+def completed(parts: list[Part]) -> list[Part]:
+    """Step 2 of joining."""
+    ordered = sorted(parts, key=lambda part: (part.era, -part.head[1]))
+    done: list[Part] = []
+    for part in ordered:
+        if not any(earlier.has(part.head) for earlier in done):
+            done.append(part.completed_by(ordered))
+    return done

@@ -340,6 +340,7 @@ def directory(z: bytes) -> list[tuple[str, list[int]]]:
         members.append((text, [number(z, at + 8, 2), number(z, at + 10, 2), *sizes]))
         at += 46 + name + extra + comment
     need(at == end and all(fields[4] < offset for _, fields in members))
+    need(not members or any(fields[4] == 0 for _, fields in members))
     need(sum(fields[3] for _, fields in members) <= offset)
     return members
 

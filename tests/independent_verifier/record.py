@@ -5,12 +5,20 @@ It leaves out awards.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from tests.independent_verifier.eras import shown as signed_entries
-from tests.independent_verifier.excerpt import Excerpt, Place, era_in, parse_plain_checkpoint, row
+from tests.independent_verifier.excerpt import (
+    Excerpt,
+    Joined,
+    Place,
+    ShownLog,
+    era_in,
+    parse_plain_checkpoint,
+    row,
+)
 from tests.independent_verifier.formats import (
+    Bad,
     H,
     includes,
     is_bytes,
@@ -86,64 +94,39 @@ def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> set[str] | Place
     """Return the broken rules, or else the place of the proven entry."""
     if claim.leaf and any(claim.leaf["ledger"] != excerpt.ledger_id for excerpt in excerpts):
         return {"record.proof"}
-    cards = [(card, place) for one in excerpts for card, place in one.who.cards if place < one.confirmed_end]
-    newest_card = max(cards, key=lambda pair: pair[1], default=None)
-    rules = set(forks_of(excerpts, claim, newest_card[1][0] if newest_card else 1))
-    counting = {excerpt: leaves_that_count(excerpt, newest_card) for excerpt in excerpts}
-    showing = {one: leaf for one in excerpts for leaf in counting[one][::-1] if leaf["id"] == claim.entry_id}
-    if not showing:
+    try:
+        log = excerpts[0] if len(excerpts) == 1 else Joined(excerpts)
+    except Bad:
+        return {"log.missing"}
+    rules = {rule for rule, _ in log.forks}
+    if claim.checkpoint and log.is_contradicted_by(claim.checkpoint):
+        rules.add("log.forked")
+    leaf = next((leaf for leaf in log.leaves if leaf["id"] == claim.entry_id), None)
+    if leaf is None:
         return rules or {"log.missing"}
 
-    all_counting = [leaf for leaves in counting.values() for leaf in leaves]
-    confirming = {one: leaf for one, leaf in showing.items() if confirms(one, leaf, all_counting)}
-    best = max(confirming or showing, key=lambda one: one.confirmed_end)
-    leaf = showing[best]
-    rules |= judge_checkpoint(claim, leaf, list(showing))
-    if claim.record and not any(fits(claim.record, leaf, roster) for roster in best.versions):
+    is_confirmed = leaf["place"] < log.confirmed_end
+    rules |= judge_checkpoint(claim, leaf, log)
+    if claim.record and not any(fits(claim.record, leaf, roster) for roster in log.versions):
         rules.add("record.proof")
-    grants = {grant for its_leaf in (confirming or showing).values() for grant in grants_for(its_leaf)}
-    if any(reports_theft(counting[one], leaf, grants) for one in showing):
-        rules.add("record.disputed" if confirming else "record.proof")
-    if level == "certified" and not confirming:
+    reporting = [one for one in log.leaves if one["place"] < log.confirmed_end or not log.open_branches]
+    if reporting and reports_theft(reporting, leaf, grants_for(leaf)):
+        rules.add("record.disputed" if is_confirmed else "record.proof")
+    if level == "certified" and not is_confirmed:
         rules.add("log.level")
     return rules or leaf["place"]
 
 
-def leaves_that_count(excerpt: Excerpt, newest_card: tuple[dict[str, Any], Place] | None) -> list[Leaf]:
-    is_current = newest_card is None or newest_card in excerpt.who.cards
-    return [leaf for leaf in excerpt.leaves if is_current or leaf["place"] < excerpt.confirmed_end]
-
-
-def confirms(excerpt: Excerpt, leaf: Leaf, counting: list[Leaf]) -> bool:
-    return any(
-        all(other["who"].roster["version"] <= version for other in counting if other["place"] < end)
-        for end, version in excerpt.confirmations
-        if leaf["place"] < end
-    )
-
-
-def forks_of(excerpts: list[Excerpt], claim: Claim, newest_era: int) -> Iterator[str]:
-    """Step 2."""
-    checkpoints = [excerpt.standing.log.claim for excerpt in excerpts]
-    if claim.checkpoint:
-        checkpoints.append(claim.checkpoint)
-    for excerpt in excerpts:
-        contradicting = filter(excerpt.is_contradicted_by, checkpoints)
-        forks = excerpt.forks | {("log.forked", era_in(origin)) for origin, *_ in contradicting}
-        is_excused = excerpt.confirmed_end[0] < newest_era and not excerpt.standing.contradicted
-        yield from (rule for rule, era in forks if not (is_excused and era < newest_era))
-
-
-def judge_checkpoint(claim: Claim, leaf: Leaf, showing: list[Excerpt]) -> set[str]:
+def judge_checkpoint(claim: Claim, leaf: Leaf, excerpt: ShownLog) -> set[str]:
     """Step 4."""
-    if not claim.checkpoint or any(excerpt.has_signed(claim.checkpoint) for excerpt in showing):
+    if not claim.checkpoint or excerpt.has_signed(claim.checkpoint):
         return set()
-    if all(log.era < era_in(claim.checkpoint[0]) for excerpt in showing for log in excerpt.standing.not_void):
+    if all(log.era < era_in(claim.checkpoint[0]) for log in excerpt.standing.not_void):
         return {"log.missing"}
-    return set() if all(may_be_rival(claim, leaf, excerpt) for excerpt in showing) else {"record.proof"}
+    return set() if may_be_rival(claim, leaf, excerpt) else {"record.proof"}
 
 
-def may_be_rival(claim: Claim, leaf: Leaf, excerpt: Excerpt) -> bool:
+def may_be_rival(claim: Claim, leaf: Leaf, excerpt: ShownLog) -> bool:
     """The exception of step 4."""
     origin, _, _, (_, lines) = claim.checkpoint
     if (

@@ -28,6 +28,7 @@ from tests.support.record_proofs import receipt
 
 MARK = record()
 PLACE = Place(1, 3)
+SIZE_MAX = 12
 
 
 def write(log: Log, event: Governance, by: str = "root") -> None:
@@ -69,8 +70,12 @@ class Story:
         return question.from_reader(self.trusted.version)
 
     def judges(self, *nodes: Files) -> BothJudges:
-        excerpts = [excerpt_of(files, self.question, self.ledger) for files in nodes]
-        judges = BothJudges(self.question, self.ledger, *excerpts)
+        """Ask the nodes, if there are several also for the roots by which their answers are compared."""
+        sizes = range(1, SIZE_MAX) if nodes[1:] else ()
+        question = self.question.from_reader(self.trusted.version, sizes=sizes)
+        judges = BothJudges(
+            question, self.ledger, *(excerpt_of(files, question, self.ledger) for files in nodes)
+        )
         assert len(judges.accepted) == len(nodes)
         return judges
 
@@ -224,13 +229,20 @@ def test_two_informants_with_different_histories_show_the_fork() -> None:
     assert story.judges(story.certified(), tree(story.rival)).verdict(story.entry_id) == {"log.forked"}
 
 
+def test_an_informant_whose_longer_log_cannot_be_compared_is_left_out() -> None:
+    story = Story()
+    nodes = (story.uncertified(), story.stolen_uncertified())
+    excerpts = [excerpt_of(files, story.question, story.ledger) for files in nodes]
+    assert BothJudges(story.question, story.ledger, *excerpts).verdict(story.proof, "leaf") == PLACE
+
+
 def test_a_replaced_registrar_cannot_report_a_theft() -> None:
     story = Story()
     earlier = cut(story.log)
     honest = story.granted_before_the_theft()
     story.log = earlier
     work(earlier)
-    assert story.judges(honest, story.stolen_uncertified()).verdict(story.proof) == PLACE
+    assert story.judges(honest, story.stolen_uncertified()).verdict(story.proof) == {"log.forked"}
 
 
 def test_a_second_informant_shows_the_adopt_that_the_first_has_left_out() -> None:

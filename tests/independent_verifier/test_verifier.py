@@ -302,6 +302,15 @@ def streamed(files: Files) -> bytes:
     return made.getvalue()
 
 
+def appended_to(start: bytes, files: Files) -> bytes:
+    """Return a ZIP whose offsets allow for another file in front of it."""
+    buffer = io.BytesIO(start)
+    with zipfile.ZipFile(buffer, "a") as made:
+        for name, data in files.items():
+            made.writestr(name, data)
+    return buffer.getvalue()
+
+
 def changed(data: bytes, at: int, new: bytes) -> bytes:
     """Return the bytes with ``new`` at a position, which counts from the end if it is negative."""
     at %= len(data)
@@ -317,6 +326,7 @@ ZIPS: dict[str, tuple[Callable[[Files], bytes], str]] = {
     "ZIP64 elsewhere": (lambda files: with_zip64(zipped(files), place=1), "zip.layout"),
     "a byte behind": (lambda files: zipped(files) + b"\0", "zip.layout"),
     "a byte before": (lambda files: b"\0" + zipped(files), "zip.layout"),
+    "an award before": (lambda files: appended_to(b'{"name": "Gold"}', files), "zip.layout"),
     "two ends": (lambda files: zipped(files, comment=b"PK\5\6" + bytes(18)), "zip.layout"),
     "a member too few": (lambda files: changed(zipped(files), -12, b"\5"), "zip.layout"),
     "a member too many": (lambda files: changed(zipped(files), -12, b"\7"), "zip.layout"),

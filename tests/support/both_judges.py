@@ -45,10 +45,10 @@ class OurJudge:
         self._ledger = ledger
         self.accepted: list[LogView] = []
         self.refusals: list[str] = []
-        for excerpt in excerpts:
+        for number, excerpt in enumerate(excerpts, 1):
             try:
                 self.accepted.append(
-                    check_excerpt(parse_excerpt(excerpt), question, ledger, Informant("a node"))
+                    check_excerpt(parse_excerpt(excerpt), question, ledger, Informant(f"node {number}"))
                 )
             except LedgerError as error:
                 self.refusals.append(str(error))

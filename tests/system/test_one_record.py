@@ -17,6 +17,8 @@ from tests.support.agencies import Nodes, found_agencies
 from tests.support.operator_commands import accept, answer_to, ask, say
 from tests.support.rest import at_rest
 
+pytestmark = pytest.mark.slow
+
 
 class Outsider:
     """Somebody without a workspace, who has the district's invitation and the proof of a certified mark."""

@@ -16,14 +16,18 @@ import pytest
 import trustme
 
 from cli.terminal.output import DONE, UNREACHABLE
+from tests import clock
 from tests.support.agencies import REPOSITORY
 from tests.support.operator_commands import founded
 from tests.support.ports import free_ports
 from tests.support.remedies import ending
 from tests.support.web_pages import WebPages
 
+pytestmark = pytest.mark.usefixtures("real_clock")  # OpenSSL reads the computer's clock
+
 DAY = datetime.timedelta(days=1)
-NOW = datetime.datetime.now(datetime.UTC)
+with clock.real():
+    NOW = datetime.datetime.now(datetime.UTC)
 STATUS = b'{"origin": "test/district/1", "is_sequencing": true}'
 
 
