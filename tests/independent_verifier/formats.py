@@ -115,6 +115,10 @@ def is_int(value: Any, low: int = 0, high: int = 2**63 - 1) -> bool:
     return type(value) is int and low <= value <= high
 
 
+def is_hashes(value: Any, most: int) -> bool:
+    return type(value) is list and len(value) <= most and all(map(is_bytes, value))
+
+
 def is_text(value: Any, pattern: str | re.Pattern[str]) -> bool:
     return type(value) is str and re.fullmatch(pattern, value) is not None
 
@@ -229,6 +233,22 @@ def includes(r: bytes, i: int, n: int, path: list[bytes], root: bytes) -> bool:
         return False
 
 
+def check_consistency(m: int, old: bytes, n: int, new: bytes, proof: list[bytes]) -> None:
+    need(0 < m <= n and bool(proof) == (m < n))
+    if m == n:
+        need(old == new)
+        return
+    first, *path = [old, *proof] if m.bit_count() == 1 else proof
+    fn, sn = m - 1, n - 1
+    while fn & 1:
+        fn, sn = fn >> 1, sn >> 1
+    sr, left = lead(first, fn, sn + 1, path)
+    fr = first
+    for c in left:
+        fr = H(b"\1" + c + fr)
+    need(fr == old and sr == new)
+
+
 # 6 files
 
 
@@ -320,6 +340,7 @@ def directory(z: bytes) -> list[tuple[str, list[int]]]:
         members.append((text, [number(z, at + 8, 2), number(z, at + 10, 2), *sizes]))
         at += 46 + name + extra + comment
     need(at == end and all(fields[4] < offset for _, fields in members))
+    need(not members or any(fields[4] == 0 for _, fields in members))
     need(sum(fields[3] for _, fields in members) <= offset)
     return members
 
