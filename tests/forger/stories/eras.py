@@ -98,6 +98,7 @@ def a_node_invents_a_fork() -> Attempts:
         liar(world, with_fields(true, roots=[], certificates=[]), shorter),
     ):
         yield scene.attempt(won.proof(), [node, honest], VERIFIED)
+        yield scene.attempt(won.proof(), [node], None)
 
 
 def records_outlast_two_repairs() -> Attempts:
@@ -139,7 +140,10 @@ def a_node_hangs_a_repair_on_another_history() -> Attempts:
     fake = cut(scene.log)
     invented = forge(fake)
     scene.record()
-    node = liar(scene.world, branch_of(fake), branch_of(_repair(scene.log)))
+    second = _repair(scene.log)
+    closed = liar(scene.world, branch_of(fake))
+    yield from scene.beside(invented.proof(), closed, scene.publish(second), INCOMPLETE)
+    node = liar(scene.world, branch_of(fake), branch_of(second))
     yield scene.attempt(invented.proof(), [node], INCOMPLETE)
 
 
@@ -265,3 +269,16 @@ def a_node_lends_a_void_eras_certificate_to_the_true_era() -> Attempts:
     waiting = scene.record(log=second, is_certified=False)
     node = liar(scene.world, *map(branch_of, (scene.log, void, second)))
     yield scene.attempt(waiting.proof(), [node], INCOMPLETE)
+
+
+def a_node_will_not_compare_its_longer_log() -> Attempts:
+    """Without the root at the other node's size, one history would look like two."""
+    scene = Scene()
+    won = scene.record()
+    scene.record(is_certified=False)
+    shorter = scene.publish()
+    size = scene.log.state.size
+    scene.record(is_certified=False)
+    branch = branch_of(scene.log)
+    rootless = with_fields(branch, roots=[root for root in branch.roots if root.size != size])
+    yield from scene.beside(won.proof(), liar(scene.world, rootless), shorter, VERIFIED, says=ONE_NODE)

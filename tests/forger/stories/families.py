@@ -115,6 +115,7 @@ def somebody_else_signs_an_inventory() -> Attempts:
         (saved(log, [won], by="stranger"), FAILED),
         (saved(log, [won], by="registrar"), FAILED),
         (saved(log, [won], by="system"), INCOMPLETE),
+        (saved(cut(log, 3), [won], by="system"), INCOMPLETE),
         (saved(log, [won], by="system 2", ledger_id=bytes(32)), FAILED),
         (saved(log, [won], by="system 2", head=(log.state.size, bytes(32))), INCOMPLETE),
     ):

@@ -49,6 +49,8 @@ def a_record_awaits_its_certificate() -> Attempts:
     yield from scene.both_ways(won.proof(), waiting, VERIFIED, more=["--level", "leaf"])
     scene.record()
     yield from scene.beside(won.proof(), Node(waiting), scene.publish(), VERIFIED, says="by centre and sport")
+    uncertified = liar(scene.world, with_fields(branch_of(scene.log), certificates=[]))
+    yield from scene.beside(won.proof(), uncertified, scene.publish(), VERIFIED)
     yield from scene.both_ways(won.entry_id, scene.publish(), VERIFIED)
     yield from scene.both_ways(won.proof(), scene.publish(), VERIFIED)
 
@@ -59,7 +61,7 @@ def a_node_withholds_a_record() -> Attempts:
     files = scene.publish()
     hiding = liar(scene.world, branch_of(scene.log, without=[won.receipt.index]))
     empty = liar(scene.world, with_fields(branch_of(scene.log), leaves=[]))
-    repeating = liar(scene.world, branch_of(scene.log), branch_of(scene.log))
+    repeating = liar(scene.world, *[branch_of(scene.log)] * 100)
     for node in (hiding, empty, repeating, Node(files, b"junk")):
         yield scene.attempt(won.proof(), [node], INCOMPLETE)
         yield scene.attempt(won.proof(), [node, Node(files)], VERIFIED, says=ONE_NODE)

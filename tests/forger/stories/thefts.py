@@ -9,6 +9,7 @@ from tests.forger.attempt import (
     DISPUTED,
     FAILED,
     FORGED,
+    FORKED,
     INCOMPLETE,
     ONE_NODE,
     VERIFIED,
@@ -145,6 +146,8 @@ def the_logs_key_takes_a_record_of_a_revoked_clerk() -> Attempts:
     fake = cut(scene.log)
     proof = forge(fake).proof()
     hiding = liar(scene.world, branch_of(fake, without=[revocation]))
+    telling = liar(scene.world, branch_of(scene.log))
+    yield scene.attempt(proof, [hiding, telling], INCOMPLETE, more=["--level", "leaf"])
     yield from scene.beside(proof, hiding, scene.publish(), INCOMPLETE)
     yield from scene.beside(
         proof, hiding, scene.publish(), VERIFIED, more=["--level", "leaf"], limit=ONE_NODE
@@ -162,4 +165,4 @@ def the_logs_key_puts_a_void_grant_at_an_earlier_place() -> Attempts:
     _replace_registrar(scene.log, stolen_since=grant)
     scene.truth.stolen.add(invented.entry_id)
     scene.truth.cheats.add("district")
-    yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), DISPUTED)
+    yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), FORKED)
