@@ -35,26 +35,28 @@ class Answers:
     """Why each node that was asked in vain has given no view."""
 
     @cached_property
-    def compared(self) -> list[LogView]:
-        """The views, without those of informants that have not shown how their log relates to the others."""
-        views = list(self.views)
-        while lacking := unshown_roots(views):
-            views = [view for view in views if all(view.informant != informant for informant, _ in lacking)]
-        return views
-
-    @cached_property
     def log(self) -> LogView | None:
-        """All that the informants prove together; None if none has answered."""
-        return joined_view(self.compared) if self.compared[1:] else next(iter(self.compared), None)
+        """All that the informants prove together; None if none has answered, or they cannot be compared."""
+        if len(self.views) < 2:
+            return next(iter(self.views), None)
+        return None if unshown_roots(self.views) else joined_view(self.views)
 
     @cached_property
     def is_whole(self) -> bool:
         """Whether the only informant was read whole. Only then is something proven to be absent."""
-        return all(view.informant.last_day is not None for view in self.compared)
+        return all(view.informant.last_day is not None for view in self.views)
+
+    @property
+    def is_hearsay(self) -> bool:
+        """Whether only one node has answered, which may be hiding a part of another agency's log."""
+        informants = {view.informant for view in self.views}
+        if self.is_whole or len(informants) > 1 or len(self.ledger.rosters[-1].agencies) == 1:
+            return False
+        return informants.pop().agency != self.views[0].authority.origin.agency
 
     def informants_of(self, entry_id: bytes) -> list[Informant]:
         """Return those who have shown an entry, and so were asked for bad news about its author."""
-        return list(dict.fromkeys(view.informant for view in self.compared if entry_id in view.entries))
+        return list(dict.fromkeys(view.informant for view in self.views if entry_id in view.entries))
 
 
 def unshown_roots(views: Sequence[LogView]) -> dict[tuple[Informant, Head], set[int]]:

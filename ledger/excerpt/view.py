@@ -287,7 +287,9 @@ def check_excerpt(
     name = ledger.rosters[0].ledger
     agency = question.agency or parse_origin(read_claim(excerpt.branches[0].checkpoint).origin).agency
     fragments = list(map(check_fragment, excerpt.branches))
-    if max(Counter(fragment.head.era for fragment in fragments).values()) > BRANCHES_OF_ERA_MAX:
+    in_era = Counter(fragment.head.era for fragment in fragments)
+    after_era = Counter(fragment.reconcile.kept.era for fragment in fragments if fragment.reconcile)
+    if max((in_era | after_era).values()) > BRANCHES_OF_ERA_MAX:
         raise Malformed("the excerpt has too many branches")
 
     unexplained = list(map(parse_note, excerpt.unexplained))

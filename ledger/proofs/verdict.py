@@ -49,6 +49,9 @@ _OF_POLICY = Sentence(
     "that the policy's keys belong to the ledger, that the author had any right to write this, and that no "
     "key was stolen"
 )
+_NEEDS_SECOND_NODE = Sentence(
+    "the files contradict each other, but only one node has answered: verify them again later, or with a dossier"
+)
 _HEADLINES: Mapping[InputKind, str] = {"evidence": "proven", "key": "undamaged"}
 
 
@@ -180,6 +183,9 @@ def report_on_saved(files: Mapping[str, SavedRecords], answers: Answers, level: 
         return replace(report, problems=(*problems, problem_of(error)), proven=())
     proven = {name: file for name, file in checked.items() if file is not None}
     convicted = convictions(proven, answers.ledger.rosters)
+    if convicted and answers.is_hearsay:  # that node may hide that the inventory's key was replaced
+        convicted = []
+        problems.append(file_problem("log.missing", _NEEDS_SECOND_NODE))
     problems += [file_problem("record.hidden", conviction.text) for conviction in convicted]
     if len(files) > 1 and len(proven) < len(files) and not problems:
         text = Sentence("the files cannot be compared, because the log does not confirm the node's inventory")
@@ -239,7 +245,7 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         one.record and one.record.record_hash: one for one in results if isinstance(one, ProvenRecord)
     }
     proven = list(by_record.values())
-    answered = dict.fromkeys(view.informant for view in answers.compared)
+    answered = dict.fromkeys(view.informant for view in answers.views)
     report = FileReport(
         ledger_id=ledger.ledger_id,
         input_kind=kind,

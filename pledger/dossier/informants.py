@@ -13,12 +13,13 @@ from dataclasses import dataclass, replace
 
 from ledger.errors import LedgerError, MissingData, Violation
 from ledger.excerpt.answers import Answers, unshown_roots
-from ledger.excerpt.form import WANTED_MAX, Question
+from ledger.excerpt.form import Question
 from ledger.excerpt.view import Informant, LogView, check_excerpt
 from ledger.excerpt.whole import read_whole
 from ledger.governance.authorization import SignedCard
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import Source
+from ledger.origin import Head
 from ledger.sentence import Sentence
 from ledger.tlog.note import Note
 from ledger.verify.trust import Trust, TrustedSource
@@ -35,6 +36,8 @@ TRIES_MAX = 5
 """Most addresses that are tried beside the user's own choice."""
 TIMEOUT_S = 10
 """For each request to such an address. Another node can take its place."""
+_SIZES_AT_ONCE = 24
+"""Twice as many must fit into a short message, whose lists the codec bounds."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,14 +59,17 @@ def inquire(inquiry: Inquiry) -> Answers | Violation:
     trust = inquiry.trust
     with open_source(inquiry.place) as source:
         node = source.client.run(_fetch_introduction()) if isinstance(source, HttpSource) else None
-        if node and trust.own_rosters and node[0].ledger_id == trust.ledger_id:
-            ledger = trust.admit(source, ()).continued_at(source)
-        else:
-            ledger = trust.open(source)
-        if isinstance(ledger, Violation):
-            return ledger
         if node is None:
-            return _read_whole(inquiry, ledger, Informant(inquiry.place))
+            copy = trust.open(source)
+            return (
+                copy if isinstance(copy, Violation) else _read_whole(inquiry, copy, Informant(inquiry.place))
+            )
+        rosters = trust.own_rosters
+        if not rosters or node[0].ledger_id != trust.ledger_id:
+            rosters, violations = trust.read(source)
+            if not rosters:  # a false later version only makes this node useless, as the round will find
+                return violations[0]
+        ledger = trust.admit(source, rosters)
         while True:
             answers = _Round(inquiry, ledger, *node).run()
             if len(answers.ledger.rosters) > len(ledger.rosters):
@@ -178,7 +184,9 @@ class _Round:
         """Ask a question, and also for the roots that link the answer to the one before."""
         assert isinstance(source, HttpSource)
         cards = list(self._cards.values())
-        before = [one.head.size for view in self._answers.views[-1:] for one in view.fragments[-WANTED_MAX:]]
+        before = [
+            one.head.size for view in self._answers.views[-1:] for one in view.fragments[-_SIZES_AT_ONCE:]
+        ]
         question = bare.from_reader(self._ledger.trusted.version, [card.hash for card in cards], before)
         excerpt = source.client.run(fetch_excerpt(question))
         if excerpt is None:
@@ -201,17 +209,27 @@ class _Round:
         return view
 
     def _compare(self) -> None:
-        """Let each node with a longer log show its roots at the sizes that the others have shown."""
-        agency = self._inquiry.questions[0].agency
-        for (informant, head), lacking in unshown_roots(self._answers.views).items():
-            sizes = (head.size, *sorted(lacking, reverse=True))[:WANTED_MAX]
+        """Let each node with a longer log show its roots at the sizes that the others have shown.
+
+        A node is left out only if it was asked in vain. Otherwise a liar could have bad news discarded.
+        """
+        while lacking := unshown_roots(self._answers.views):
+            (informant, head), sizes = lacking.popitem()
             try:
-                with self._connect(informant) as source:
-                    later = self._ask(source, informant, Question(agency=agency, sizes=sizes))
-                views = [view.with_roots_of(later) for view in self._answers.views]
-                self._answers = replace(self._answers, views=views)
+                views = self._with_roots(informant, head, sorted(sizes)[-_SIZES_AT_ONCE:])
             except LedgerError as error:
                 self._note_silence(informant.place, error)
+                views = [view for view in self._answers.views if view.informant != informant]
+            self._answers = replace(self._answers, views=views)
+
+    def _with_roots(self, informant: Informant, head: Head, sizes: Sequence[int]) -> list[LogView]:
+        """Return all views with further roots of one branch; raise a `LedgerError` if they are not shown."""
+        question = Question(agency=self._inquiry.questions[0].agency, sizes=(*sizes, head.size))
+        with self._connect(informant) as source:
+            later = self._ask(source, informant, question)
+        if not any(fragment.has(head) for fragment in later.fragments):
+            raise MissingData("its second answer does not continue its first")
+        return [view.with_roots_of(later) for view in self._answers.views]
 
     def _note_silence(self, url: str, error: LedgerError) -> None:
         text = Sentence("{url} gave no usable answer: {problem}", url=url, problem=error)

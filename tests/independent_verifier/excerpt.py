@@ -292,7 +292,8 @@ class Excerpt(ShownLog):
         )
         need(version == 1 and all(type(item) is bytes for item in evidence))
         parts = [Part(branch, self.name) for branch in branches]
-        need(all(count <= 8 for count in Counter(part.era for part in parts).values()))
+        for eras in ([part.era for part in parts], [part.kept[0] for part in parts if part.era > 1]):
+            need(all(count <= 8 for count in Counter(eras).values()))
         for part in parts:
             self.logs.append(ShownBranch(part, self))
             need(self.logs[-1].shown.keys() == part.shown.keys())
@@ -320,13 +321,8 @@ class Joined(ShownLog):
     """The excerpts of several informants. The constructor raises `Bad` if they leave no log."""
 
     def __init__(self, excerpts: list[Excerpt]) -> None:
-        while True:
-            parts = completed([log.without_junk() for excerpt in excerpts for log in excerpt.logs])
-            lacking = {part.head for part in parts if part.lacks_roots(parts)}
-            if not lacking:
-                break
-            excerpts = [one for one in excerpts if lacking.isdisjoint(log.head for log in one.logs)]
-        need(excerpts)
+        parts = completed([log.without_junk() for excerpt in excerpts for log in excerpt.logs])
+        need(parts and not any(part.lacks_roots(parts) for part in parts))
         first = excerpts[0]
         super().__init__(Files({}), first.ledger_id, first.name, first.versions)
         for part in parts:

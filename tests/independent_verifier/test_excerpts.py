@@ -229,11 +229,11 @@ def test_two_informants_with_different_histories_show_the_fork() -> None:
     assert story.judges(story.certified(), tree(story.rival)).verdict(story.entry_id) == {"log.forked"}
 
 
-def test_an_informant_whose_longer_log_cannot_be_compared_is_left_out() -> None:
+def test_excerpts_that_cannot_be_compared_prove_nothing() -> None:
     story = Story()
     nodes = (story.uncertified(), story.stolen_uncertified())
     excerpts = [excerpt_of(files, story.question, story.ledger) for files in nodes]
-    assert BothJudges(story.question, story.ledger, *excerpts).verdict(story.proof, "leaf") == PLACE
+    assert BothJudges(story.question, story.ledger, *excerpts).verdict(story.proof, "leaf") == {"log.missing"}
 
 
 def test_a_replaced_registrar_cannot_report_a_theft() -> None:
