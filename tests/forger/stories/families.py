@@ -140,3 +140,13 @@ def an_inventory_lists_an_unlogged_record() -> Attempts:
     won = scene.record()
     longer = saved(scene.log, [won, forge(cut(scene.log))])
     yield scene.attempt(longer, zipped(scene.publish()), INCOMPLETE, more=[saved(scene.log, [won])])
+
+
+def a_lone_node_hides_that_an_inventorys_key_was_replaced() -> Attempts:
+    scene = Scene()
+    card = govern(scene.log, scene.log.next_card(system_keys=(scene.log.key("system 2").public_key,)))
+    won = scene.record()
+    omitted = scene.record().proof(for_family=True)
+    scene.publish()
+    hiding = liar(scene.world, branch_of(scene.log, without=[card]))
+    yield scene.attempt(saved(scene.log, [won]), [hiding], INCOMPLETE, more=[omitted])
