@@ -50,8 +50,10 @@ _OF_POLICY = Sentence(
     "key was stolen"
 )
 _NEEDS_SECOND_NODE = Sentence(
-    "the files contradict each other, but only one node has answered: verify them again later, or with a dossier"
+    "the files contradict each other, but only one node has answered: "
+    "verify them again later, or with a dossier"
 )
+_MAY_HIDE_RIGHTS = Sentence("Only one node has answered, and it may have left out what clears this record.")
 _HEADLINES: Mapping[InputKind, str] = {"evidence": "proven", "key": "undamaged"}
 
 
@@ -256,6 +258,8 @@ def _report(kind: InputKind, claims: Iterable[Claim], answers: Answers, level: L
         titles={agency: title for roster in ledger.rosters for agency, title in roster.titles.items()},
     )
     report = with_rosters(report, ledger)
+    if report.headline == "disputed" and answers.is_hearsay:
+        report = replace(report, caveats=(*report.caveats, _MAY_HIDE_RIGHTS))
     if answers.log is not None:
         report = _with_log(report, answers.log)
     return _with_proven(report, proven) if proven else report

@@ -37,6 +37,7 @@ DISPUTED = Verdict("disputed", 8)
 # The warnings that go with the known limits of docs/THREATS.md.
 FOUNDERS = "rests on the ledger's founders"
 ONE_NODE = "No second agency has answered"
+HEARSAY = "Only one node has answered"
 ONE_COPY = "no theft or fork is reported by the copy"
 SCOPE = "allowed to write"
 
@@ -52,6 +53,8 @@ class Truth:
     roots: set[str] = field(default_factory=set)
     confirmed: set[str] = field(default_factory=set)
     """The entries that other agencies have signed for."""
+    replaced: set[str] = field(default_factory=set)
+    """The records that staff have corrected or withdrawn."""
     stolen: set[str] = field(default_factory=set)
     """The entries that their agency has reported as a thief's."""
     cheats: set[str] = field(default_factory=set)

@@ -161,10 +161,10 @@ def policy_of(log: Log, quorum: str = "sport") -> bytes:
     return f"{keys}\nquorum {quorum}\n".encode()
 
 
-def zipped(files: Files) -> bytes:
-    """Return a dossier with any members."""
-    data = io.BytesIO()
-    with zipfile.ZipFile(data, "w") as archive:
+def zipped(files: Files, after: bytes = b"") -> bytes:
+    """Return a dossier with any members, and with any bytes in front."""
+    data = io.BytesIO(after)
+    with zipfile.ZipFile(data, "a") as archive:
         for name in sorted(files):
             archive.writestr(zipfile.ZipInfo(name), files[name])
     return data.getvalue()

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from tests.forger.attempt import FORGED, Attempt, Truth, Verdict
+from tests.forger.attempt import DISPUTED, FORGED, Attempt, Truth, Verdict
 
 
 @dataclass(frozen=True)
@@ -34,10 +34,10 @@ def lies_in(answer: Answer, attempt: Attempt) -> Iterator[str]:
         yield f"does not say {attempt.says!r}"
     if _blamed(answer.value) - attempt.truth.cheats:
         yield "accuses an honest agency"
-    if answer.verdict.headline == "disputed" and not attempt.truth.stolen:
-        yield "invents a theft"
     if attempt.limit and answer.says(attempt.limit):
         return
+    if answer.verdict.headline == "disputed" and not attempt.truth.stolen:
+        yield "invents a theft"
     yield from _falsely_shown(answer.value, attempt.truth)
     if answer.exit_code == 0:
         yield from _falsely_passed(answer.value, attempt)
@@ -46,7 +46,7 @@ def lies_in(answer: Answer, attempt: Attempt) -> Iterator[str]:
 def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
     """Yield what is untrue or missing in the text that people read in place of an answer."""
     text = " ".join(text.split())
-    if attempt.limit and answer.says(attempt.limit) and answer.exit_code == 0:
+    if attempt.limit and answer.says(attempt.limit) and answer.exit_code in (0, DISPUTED.exit_code):
         if attempt.limit not in text:
             yield "prints no warning"
     elif FORGED in text and answer.exit_code == 0:
@@ -80,6 +80,8 @@ def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
             yield "proves a false record"
         if leaf not in truth.leaves:
             yield "proves a false place, author or day"
+        if proven.get("is_replaced") and proven["record"] not in truth.replaced:
+            yield "invents a correction"
         if proven["entry_id"] in truth.stolen:
             yield "hides a theft"
         is_confirmed = value["rests_on"] == "quorum" or set(proven["cosigners"]) - {proven["agency"]}

@@ -7,6 +7,7 @@ from typing import Any
 
 from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd
+from ledger.log.state import head_of
 from ledger.origin import Place
 from ledger.records.record import Record
 from node.directory.config import format_config
@@ -14,6 +15,7 @@ from pledger.protocol.invitation import invitation_to
 from tests.forger.attempt import Attempt, Attempts, Input, Truth, Verdict
 from tests.forger.files import Entered, certify, content_of, forge, govern, prize, zipped
 from tests.forger.servers import Node
+from tests.support.forked_logs import dishonest, era_after, nothing, replace_root
 from tests.support.ledger_files import ALL
 from tests.support.lying import adopt, vote
 from tests.support.memory_ledger import Files, Log, World
@@ -39,6 +41,8 @@ class Scene:
         log = log or self.log
         entered = forge(log, fact or prize(f"Chess {len(self.truth.records)}"), **how)
         self.truth.records.append((log.agency, content_of(entered.fact)))
+        if entered.fact.supersedes and how.get("by") != "system":
+            self.truth.replaced.add(entered.fact.supersedes.hex())
         if is_certified:
             certify(log)
         return entered
@@ -56,6 +60,13 @@ class Scene:
             if name not in idle:
                 adopt(self.world.logs[name])
                 certify(self.world.logs[name], self.world.logs)
+
+    def replace_root(self) -> Log:
+        """End the district's log by a vote; return the era that its new root key opens."""
+        end = head_of(self.log.state)
+        replace_root(self.log, end, next_era=2)
+        era = era_after([self.log], end, 2, "new log")
+        return dishonest(era, nothing(end, reason_code="root_changed"), by="root 2")
 
     def publish(self, *eras: Log) -> Files:
         """Return the files that an honest node has now, with any later eras."""
@@ -86,7 +97,9 @@ class Scene:
         yield self.attempt(target, zipped(files), expected, **details)
         yield self.attempt(target, [Node(files)] * 2, expected, **details)
 
-    def beside(self, target: Input, liar: Node, files: Files, expected: Verdict, **details: Any) -> Attempts:
+    def beside(
+        self, target: Input, liar: Node, files: Files, expected: Verdict | None, **details: Any
+    ) -> Attempts:
         """Yield the attempts in which a liar is asked after, and before, an honest node with these files."""
         honest = Node(files)
         yield self.attempt(target, [honest, liar], expected, **details)

@@ -35,8 +35,8 @@ from pledger.protocol.node_name import NAME_HEADER, NodeName
 from tests.support.forked_logs import MemoryBranch
 from tests.support.memory_ledger import Files, Log, MemorySource, World
 
-INFORMANTS = ("centre", "sport")
-"""The agencies of the first and the second node. Most records are the district's."""
+INFORMANTS = ("centre", "sport", "district")
+"""The agencies of the nodes, in the order in which they are asked. Most records are the district's."""
 
 
 @dataclass(frozen=True)
@@ -53,6 +53,8 @@ class Node:
     files: Files
     lie: bytes | None = None
     """What it sends in place of each excerpt."""
+    is_old: bool = False
+    """Whether it lacks the route for excerpts, as releases up to 0.4.0 do."""
 
     @cached_property
     def ledger_id(self) -> bytes:
@@ -150,7 +152,10 @@ class _Exchange(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         assert isinstance(self.server.played, Node)
         question = parse_question(self.rfile.read(int(self.headers["Content-Length"])))
-        self._send(self.server.played.excerpt(question), MSGPACK)
+        if self.server.played.is_old:
+            self._send(None, "application/problem+json")
+        else:
+            self._send(self.server.played.excerpt(question), MSGPACK)
 
     def _send(self, body: bytes | None, media_type: str) -> None:
         self.send_response_only(404 if body is None else 200)

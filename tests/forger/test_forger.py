@@ -11,7 +11,7 @@ import pytest
 from tests.forger.attempt import Truth
 from tests.forger.command import main, run_stage
 from tests.forger.doors import Doors, open_doors
-from tests.forger.stories import STORIES, UNMENDED, tell
+from tests.forger.stories import STORIES, tell
 from tests.support.office_client import OfficeClient
 
 FAST_STORIES = (
@@ -54,12 +54,6 @@ def test_a_sample_of_a_stage_gets_no_lie(doors: Doors, stage: str, share: float)
     results = list(run_stage(doors, stage, share))
     assert len(results) > 10
     assert list(filter(None, results)) == []
-
-
-@pytest.mark.xfail(reason="a node that alone answers can accuse by leaving out a leaf", raises=AssertionError)
-@pytest.mark.parametrize("story", UNMENDED)
-def test_unmended_story(doors: Doors, story: str) -> None:
-    assert not any(map(doors.lies, tell(UNMENDED[story])))
 
 
 @pytest.mark.long

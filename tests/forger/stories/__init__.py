@@ -20,7 +20,7 @@ from types import ModuleType
 from typing import TypeAlias
 
 from tests.forger.attempt import Attempts
-from tests.forger.stories import eras, families, kinds, records, rosters, thefts, unmended
+from tests.forger.stories import eras, families, informants, kinds, records, rosters, thefts
 
 Story: TypeAlias = Callable[[], Attempts]
 
@@ -34,8 +34,7 @@ def _stories_in(*modules: ModuleType) -> dict[str, Story]:
     }
 
 
-STORIES = _stories_in(records, kinds, thefts, eras, rosters, families)
-UNMENDED = _stories_in(unmended)
+STORIES = _stories_in(records, kinds, thefts, eras, rosters, families, informants)
 
 
 def tell(story: Story) -> Attempts:

@@ -28,7 +28,7 @@ from tests.forger.files import (
 )
 from tests.forger.scene import Scene
 from tests.forger.servers import Node, branch_of, liar
-from tests.support.forked_logs import cut, dishonest, era_after, nothing, reopened, replace_root
+from tests.support.forked_logs import cut, reopened
 from tests.support.ledger_files import evidence_of
 from tests.support.memory_ledger import Files, Log, record
 from tests.support.record_proofs import receipt
@@ -225,22 +225,13 @@ def a_vote_cuts_off_a_certified_record() -> Attempts:
     yield from scene.beside(proof, outdated, scene.publish(), INCOMPLETE, trust=scene.ledger_id)
 
 
-def _with_new_root(log: Log) -> Log:
-    """End a log by a vote; return the era that the new root key opens."""
-    end = head_of(log.state)
-    replace_root(log, end, next_era=2)
-    return dishonest(
-        era_after([log], end, 2, "new log"), nothing(end, reason_code="root_changed"), by="root 2"
-    )
-
-
 def a_replaced_root_key_opens_an_era() -> Attempts:
     scene = Scene()
     won = scene.record()
     fake = reopened([scene.log])
     invented = forge(fake)
     certify(fake)
-    second = _with_new_root(scene.log)
+    second = scene.replace_root()
     certify(second)
     yield from scene.both_ways(won.proof(), scene.publish(second), VERIFIED)
     yield scene.attempt(invented.proof(), zipped(scene.publish(second)), FAILED)
@@ -252,7 +243,7 @@ def a_replaced_root_key_opens_an_era() -> Attempts:
 def a_lone_agency_votes_on_its_own_log() -> Attempts:
     scene = Scene(["district"])
     won = scene.record(is_certified=False)
-    files = scene.publish(_with_new_root(scene.log))
+    files = scene.publish(scene.replace_root())
     yield from scene.both_ways(won.proof(), files, INCOMPLETE, more=["--level", "certified"])
 
 
@@ -261,7 +252,7 @@ def a_node_lends_a_void_eras_certificate_to_the_true_era() -> Attempts:
     void = reopened([scene.log])
     forge(void)
     certify(void)
-    second = _with_new_root(scene.log)
+    second = scene.replace_root()
     waiting = scene.record(log=second, is_certified=False)
     node = liar(scene.world, *map(branch_of, (scene.log, void, second)))
     yield scene.attempt(waiting.proof(), [node], INCOMPLETE)

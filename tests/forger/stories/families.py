@@ -139,3 +139,40 @@ def an_inventory_lists_an_unlogged_record() -> Attempts:
     won = scene.record()
     longer = saved(scene.log, [won, forge(cut(scene.log))])
     yield scene.attempt(longer, zipped(scene.publish()), INCOMPLETE, more=[saved(scene.log, [won])])
+
+
+def a_lone_node_hides_that_an_inventorys_key_was_replaced() -> Attempts:
+    scene = Scene()
+    card = govern(scene.log, scene.log.next_card(system_keys=(scene.log.key("system 2").public_key,)))
+    won = scene.record()
+    omitted = scene.record().proof(for_family=True)
+    hiding = liar(scene.world, branch_of(scene.log, without=[card]))
+    yield from scene.beside(saved(scene.log, [won]), hiding, scene.publish(), INCOMPLETE, more=[omitted])
+    yield scene.attempt(saved(scene.log, [won]), [hiding], INCOMPLETE, more=[omitted], says="only one node")
+
+
+def a_replaced_key_signs_inventories_of_an_old_state_with_newer_records() -> Attempts:
+    scene = Scene()
+    log = scene.log
+    earlier = cut(log)
+    govern(log, log.next_card(system_keys=(log.key("system 2").public_key,)))
+    won = scene.record()
+    longer = saved(earlier, [won, scene.record()])
+    yield from scene.both_ways(saved(earlier, [won]), scene.publish(), INCOMPLETE, more=[longer])
+
+
+def a_file_is_newer_than_the_dossier() -> Attempts:
+    scene = Scene()
+    won = scene.record()
+    dossier = zipped(scene.publish())
+    govern(scene.log, scene.log.next_card(system_keys=(scene.log.key("system 2").public_key,)))
+    yield scene.attempt(saved(scene.log, [won], by="system 2"), dossier, INCOMPLETE)
+
+
+def the_system_key_withdraws_a_mark_under_a_kind_of_its_own() -> Attempts:
+    scene = Scene()
+    mark = scene.record(record())
+    ending = scene.record(
+        record("restriction", supersedes=mark.fact.hash, reason_code="misfiled"), by="system"
+    )
+    yield scene.attempt(saved(scene.log, [mark, ending]), zipped(scene.publish()), VERIFIED)

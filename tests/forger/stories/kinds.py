@@ -8,6 +8,7 @@ from pathlib import Path
 
 from ledger.tlog.proof import format_proof
 from pledger.base.keyfile import COST_MIN, write_key_file
+from pledger.dossier.single import BEGINNING_BYTES
 from tests.forger.attempt import (
     FAILED,
     FORGED,
@@ -100,3 +101,10 @@ def a_receipt_claims_a_later_format() -> Attempts:
     later = receipt(scene.log, len(scene.log.leaves) - 1)
     yield scene.attempt(format_proof(later), dossier, INCOMPLETE)
     yield scene.attempt(format_proof(replace(later, index=0)), dossier, FAILED)
+
+
+def a_false_award_stands_in_front_of_a_true_dossier() -> Attempts:
+    scene = Scene()
+    award = scene.record().award().replace(b"Bronze", FORGED.encode())
+    hidden = b" " * BEGINNING_BYTES + award
+    yield scene.attempt(zipped(scene.publish(), after=hidden), None, FAILED)

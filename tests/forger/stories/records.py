@@ -59,7 +59,7 @@ def a_node_withholds_a_record() -> Attempts:
     files = scene.publish()
     hiding = liar(scene.world, branch_of(scene.log, without=[won.receipt.index]))
     empty = liar(scene.world, with_fields(branch_of(scene.log), leaves=[]))
-    repeating = liar(scene.world, branch_of(scene.log), branch_of(scene.log))
+    repeating = liar(scene.world, *[branch_of(scene.log)] * 9)
     for node in (hiding, empty, repeating, Node(files, b"junk")):
         yield scene.attempt(won.proof(), [node], INCOMPLETE)
         yield scene.attempt(won.proof(), [node, Node(files)], VERIFIED, says=ONE_NODE)

@@ -119,7 +119,6 @@ def the_founder_shows_only_the_first_roster() -> Attempts:
 
 
 def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
-    """The fork is found only if the node with the shorter history is asked first."""
     scene = Scene(["district"])
     won = scene.record()
     fake = cut(scene.log)
@@ -128,8 +127,7 @@ def the_founders_old_keys_report_a_theft_in_another_history() -> Attempts:
     certify(scene.log)
     govern(fake, Revoke(key=fake.key("clerk").public_key, suspect_from=Place(1, 0)), by="registrar")
     scene.truth.cheats.add("district")
-    yield scene.attempt(won.proof(), [Node(scene.publish()), Node(tree(fake))], None)
-    yield scene.attempt(won.proof(), [Node(tree(fake)), Node(scene.publish())], FORKED)
+    yield from scene.beside(won.proof(), Node(tree(fake)), scene.publish(), FORKED)
 
 
 def an_expelled_witness_certifies_an_award() -> Attempts:

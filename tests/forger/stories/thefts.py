@@ -9,6 +9,8 @@ from tests.forger.attempt import (
     DISPUTED,
     FAILED,
     FORGED,
+    FORKED,
+    HEARSAY,
     INCOMPLETE,
     ONE_NODE,
     VERIFIED,
@@ -112,6 +114,7 @@ def a_node_shows_only_the_void_one_of_two_grants() -> Attempts:
     won = scene.record()
     _replace_registrar(scene.log, stolen_since=void)
     hiding = liar(scene.world, branch_of(scene.log, without=[1]))
+    yield scene.attempt(won.proof(), [hiding], DISPUTED, limit=HEARSAY)
     yield from scene.beside(won.proof(), hiding, scene.publish(), VERIFIED)
 
 
@@ -162,4 +165,4 @@ def the_logs_key_puts_a_void_grant_at_an_earlier_place() -> Attempts:
     _replace_registrar(scene.log, stolen_since=grant)
     scene.truth.stolen.add(invented.entry_id)
     scene.truth.cheats.add("district")
-    yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), DISPUTED)
+    yield from scene.beside(invented.proof(), Node(tree(fake)), scene.publish(), FORKED)
