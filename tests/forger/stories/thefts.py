@@ -10,6 +10,7 @@ from tests.forger.attempt import (
     FAILED,
     FORGED,
     FORKED,
+    HEARSAY,
     INCOMPLETE,
     ONE_NODE,
     VERIFIED,
@@ -113,6 +114,7 @@ def a_node_shows_only_the_void_one_of_two_grants() -> Attempts:
     won = scene.record()
     _replace_registrar(scene.log, stolen_since=void)
     hiding = liar(scene.world, branch_of(scene.log, without=[1]))
+    yield scene.attempt(won.proof(), [hiding], DISPUTED, limit=HEARSAY)
     yield from scene.beside(won.proof(), hiding, scene.publish(), VERIFIED)
 
 
