@@ -105,7 +105,10 @@ class _Sources:
     help="Where to write: a dossier (.zip), a folder, or an object store such as s3://ledger/tree.",
 )
 @click.option(
-    "--ledger", type=ADDRESS, metavar="ID|INVITATION", help="The expected ledger. Any other is refused."
+    "--ledger",
+    type=ADDRESS,
+    metavar="ID|INVITATION",
+    help="The ledger id or an invitation. Any other ledger is refused.",
 )
 @home_option
 def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> None:

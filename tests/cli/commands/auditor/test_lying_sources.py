@@ -69,5 +69,10 @@ def test_an_export_misses_no_log_that_never_began() -> None:
     vote(world, "centre", "sport", district=LogEnd(head=START, next_era=2))
     files = {name: data for name, data in world.tree().items() if "/district/" not in name}
     rosters = [roster for roster, _ in world.versions]
-    sources = _Sources(by_url={"node": MemorySource(files)}, rosters=rosters, ledger_id=world.ledger_id)
+    sources = _Sources(
+        by_url={"node": MemorySource(files)},
+        rosters=rosters,
+        ledger_id=world.ledger_id,
+        trust=trust_in(world.ledger_id),
+    )
     assert sources.missing() == []
