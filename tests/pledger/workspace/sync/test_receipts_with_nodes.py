@@ -104,8 +104,8 @@ def check_proofs(town: Town, clerk: Clerk, early: Path, late: Path) -> None:
     assert clerk.ask("verify", late, *keys, "--level", "certified")["verdict"] == "verified"
     assert clerk.ask("verify", early, *keys)["verdict"] == "verified"
     told = clerk.type("verify", late, *keys, "--lang", "ru").stdout
-    assert told.startswith("ПРОВЕРЕНО: ") and "показана запись" in told
-    assert "Не проверено: " in told and "о каком ученике эта запись" in told
+    assert told.startswith("ПРОВЕРЕНО: ") and "эту запись внесло" in told
+    assert "Не доказано: " in told and "о каком ученике идёт речь" in told
     cosigners = parse_award(late.read_bytes())[0].count(b"/witness ")
     assert cosigners == len(NAMES) and parse_award(early.read_bytes())[0].count(b"/witness ") <= 1
 
