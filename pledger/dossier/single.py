@@ -15,7 +15,7 @@ from ledger.excerpt.answers import Answers
 from ledger.forks.evidence import Fork, check_evidence, parse_evidence
 from ledger.governance.roster import Roster, parse_roster
 from ledger.proofs.claim import Claim, claim_of_id, parse_claim
-from ledger.proofs.inventory import FILE_BYTES_MAX, SavedRecords, parse_saved
+from ledger.proofs.inventory import FILE_BYTES_MAX, NoPupil, SavedRecords, parse_saved
 from ledger.proofs.kinds import is_single, kind_of
 from ledger.proofs.verdict import (
     FileReport,
@@ -116,6 +116,8 @@ class SingleVerifier:
         """Verify a family's files, given by name. Raise `Malformed` if two files cannot be compared."""
         try:
             files = {name: parse_saved(data) for name, data in contents.items()}
+        except NoPupil:
+            raise
         except _FALSE_DATA as error:
             return self._refusal("saved", problem_of(error))
         if len({(file.agency, file.pseudonym) for file in files.values()}) > 1:

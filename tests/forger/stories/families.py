@@ -97,7 +97,7 @@ def a_family_edits_its_file() -> Attempts:
     yield scene.attempt(true, dossier, Verdict("", 2), more=[saved(scene.log, [of_friend])])
     yield scene.attempt(edited.replace(b'"record"', b'"id"'), dossier, FAILED)
     yield scene.attempt(with_members(true, records=[], proofs=[won.row()]), dossier, FAILED, more=[true])
-    yield scene.attempt(true, dossier, FAILED, more=[won.proof()])
+    yield scene.attempt(true, dossier, Verdict("", 2), more=[won.proof()])
     for borrowed in (of_friend.row(), [*mark.row()[:2], of_friend.proof().decode()]):
         file = with_members(true, records=[], inventory=[], proofs=[won.row(), borrowed])
         yield scene.attempt(file, dossier, FAILED)
