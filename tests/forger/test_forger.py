@@ -56,6 +56,7 @@ def test_a_sample_of_a_stage_gets_no_lie(doors: Doors, stage: str, share: float)
     assert list(filter(None, results)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.long
 def test_the_whole_forger_gets_no_lie() -> None:
     assert main([]) == 0

@@ -155,12 +155,15 @@ def test_a_verdict_says_how_many_problems_and_notes_are_not_shown(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, size: int
 ) -> None:
     report = {
+        "input_kind": "ledger",
+        "verdict": "failed",
         "headline": "failed",
         "logs": [],
         "causes": list(range(size)),
         "problems": [{"log": None, "index": index} for index in range(size)],
         "said": {
             "meaning": [],
+            "caveats": [],
             "events": [],
             "problems": ["a fault"] * size,
             "warnings": ["a remark"] * size,
