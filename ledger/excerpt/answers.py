@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ledger.excerpt.form import Question, root_sizes
+from ledger.excerpt.form import Question, root_sizes, sizes_by_era
 from ledger.excerpt.fragment import merged
 from ledger.excerpt.view import Informant, LogView, joined_view
 from ledger.origin import Head
@@ -62,7 +62,7 @@ class Answers:
 def unshown_roots(views: Sequence[LogView]) -> dict[tuple[Informant, Head], set[int]]:
     """Return the sizes at which a branch has yet to be compared with others, by informant and head."""
     fragments = merged(fragment for view in views for fragment in view.fragments)
-    states = [state for fragment in fragments for state in fragment.states]
+    states = sizes_by_era(state for fragment in fragments for state in fragment.states)
     lacking = {one.head: root_sizes(one.head, states) - one.roots.keys() for one in fragments}
     shown = ((view.informant, fragment.head) for view in views for fragment in view.fragments)
     return {(informant, head): lacking[head] for informant, head in shown if lacking.get(head)}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Generic, Protocol, TypeVar
 
 from ledger.entry import Entry
@@ -21,6 +21,7 @@ from ledger.excerpt.form import (
     ShownLeaf,
     ShownRoot,
     root_sizes,
+    sizes_by_era,
 )
 from ledger.forks.branches import BranchReader, History
 from ledger.forks.evidence import check_evidence
@@ -108,7 +109,11 @@ class _Cutter(Generic[Branch]):
         self._logs = logs
         self._standing = standing
         self._question = question
-        self._branches: list[ProvenBranch[Branch]] = []
+        self._live = defaultdict[int, list[ProvenBranch[Branch]]](list)
+        for branch in standing.live:
+            self._live[branch.head.era].append(branch)
+        self._branches = defaultdict[int, list[ProvenBranch[Branch]]](list)
+        """Those that are shown, by era."""
         self._indexes = defaultdict[Head, set[int]](set)
         self._notes = defaultdict[Head, list[Note]](list)
         self._pinned = set[bytes]()
@@ -117,12 +122,8 @@ class _Cutter(Generic[Branch]):
         rivals = [rival.head for rival in standing.open_branches()[:1]]
         for head in (standing.end, *(branch.head for branch in certified), *rivals):
             self._add_history(head)
-        for branch in self._branches:
-            history = standing.branches.history(branch.head)
-            authority = branch.state_at(branch.head.size).authority
-            adopted = authority.adopted_at(branch.head.size)
-            self._show(history, *(placed.place for placed in authority.cards))
-            self._show(history, *(placed.place for placed in adopted.adopts[-1:]))
+        for branch in self._shown_branches():
+            self._show_keys(branch)
         for branch in certified:
             self._show_certificates(branch)
 
@@ -148,15 +149,16 @@ class _Cutter(Generic[Branch]):
 
     def excerpt(self) -> Excerpt:
         """Return what was collected, with the proofs."""
-        readers = sorted((branch.reader for branch in self._branches), key=lambda reader: reader.head.era)
+        readers = [branch.reader for branch in self._shown_branches()]
         evidence = list(self._open_pieces(readers, "evidence", self._is_convicting))
         unexplained = list(self._open_pieces(readers, "unexplained", self._is_contradicting))
         notes = [note for notes in self._notes.values() for note in notes]
         compared = [state for reader in readers for state in (reader.head, reader.kept) if state is not None]
         compared += self._standing.limits.heads
         compared += map(head_in, (*notes, *map(parse_note, unexplained)))
+        sizes = sizes_by_era(compared)
         return Excerpt(
-            branches=[self._shown(reader, compared) for reader in readers],
+            branches=[self._shown(reader, sizes) for reader in readers],
             cards=format_card_entries(self._logs.card_entries(self._pinned - {*self._question.known_cards})),
             evidence=evidence,
             unexplained=unexplained,
@@ -174,10 +176,15 @@ class _Cutter(Generic[Branch]):
     def _add_history(self, head: Head) -> None:
         for state in self._standing.branches.history(head):
             if not self._holders(state):
-                self._branches += [branch for branch in self._standing.live if branch.has(state)][:1]
+                self._branches[state.era] += [
+                    branch for branch in self._live[state.era] if branch.has(state)
+                ][:1]
+
+    def _shown_branches(self) -> list[ProvenBranch[Branch]]:
+        return [branch for era in sorted(self._branches) for branch in self._branches[era]]
 
     def _holders(self, state: Head) -> list[ProvenBranch[Branch]]:
-        return [branch for branch in self._branches if branch.has(state)]
+        return [branch for branch in self._branches[state.era] if branch.has(state)]
 
     def _holders_at(self, history: History, place: Place) -> list[ProvenBranch[Branch]]:
         """Return the branches on which a reader may look for a place of a history."""
@@ -188,6 +195,15 @@ class _Cutter(Generic[Branch]):
         for place in places:
             for branch in self._holders_at(history, place):
                 self._indexes[branch.head].add(place.index)
+
+    def _show_keys(self, branch: ProvenBranch[Branch]) -> None:
+        """Show a branch's own cards, and its last adopt."""
+        head = branch.head
+        authority = branch.state_at(head.size).authority
+        cards = takewhile(lambda placed: placed.place.era == head.era, reversed(authority.cards))
+        adopted = authority.adopted_at(head.size)
+        self._show((head,), *(placed.place for placed in cards))
+        self._show((head,), *(placed.place for placed in adopted.adopts[-1:]))
 
     def _show_with_rights(self, authority: Authority, place: Place) -> Leaf | None:
         """Show a leaf of the log with the grants and the roster of its day; return None if there is none."""
@@ -227,7 +243,7 @@ class _Cutter(Generic[Branch]):
 
     def _is_convicting(self, evidence: bytes, era: int) -> bool:
         """Return whether evidence convicts a shown key. A vote may have replaced the key that it accuses."""
-        log_keys = (branch.log_key for branch in self._branches if branch.head.era == era)
+        log_keys = (branch.log_key for branch in self._branches[era])
         try:
             check_evidence(evidence, self._standing.limits.suspects(era, log_keys))
         except (Malformed, VerificationError):
@@ -241,11 +257,11 @@ class _Cutter(Generic[Branch]):
         return any(
             branch.reader.root_at(claimed.size) not in (None, claimed.root)
             and is_signed(note, verifier_of(claimed.origin, branch.log_key))
-            for branch in self._branches
-            if branch.head.era == era and claimed.size > 0
+            for branch in self._branches[era]
+            if claimed.size > 0
         )
 
-    def _shown(self, branch: Branch, compared: Sequence[Head]) -> ShownBranch:
+    def _shown(self, branch: Branch, compared: Mapping[int, Set[int]]) -> ShownBranch:
         head = branch.head
         tree = branch.reader
         prover = Prover(tree, head.size)

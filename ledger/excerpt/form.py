@@ -6,7 +6,7 @@ signed, so anybody who has the log can cut one. It proves that leaves are presen
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Set
 from typing import Annotated, Literal, TypeAlias
 
 from ledger import codec
@@ -104,10 +104,18 @@ def parse_excerpt(data: bytes) -> Excerpt:
     return codec.typed(Excerpt, codec.decode(data), "excerpt")
 
 
-def root_sizes(head: Head, compared: Iterable[Head], asked: Iterable[int] = ()) -> set[int]:
+def sizes_by_era(states: Iterable[Head]) -> dict[int, set[int]]:
+    """Return the sizes of some states, as `root_sizes` takes them."""
+    sizes: dict[int, set[int]] = {}
+    for state in states:
+        sizes.setdefault(state.era, set()).add(state.size)
+    return sizes
+
+
+def root_sizes(head: Head, compared: Mapping[int, Set[int]], asked: Iterable[int] = ()) -> set[int]:
     """Return the sizes at which a branch that ends at ``head`` has to show its root.
 
     Without these, a node could make two copies of one history look like a fork.
     """
-    sizes = {*asked, *(state.size for state in compared if state.era == head.era)}
+    sizes = {*asked, *compared.get(head.era, ())}
     return {size for size in sizes if 1 < size < head.size}

@@ -19,6 +19,7 @@ from ledger.excerpt.form import (
     Excerpt,
     Question,
     root_sizes,
+    sizes_by_era,
 )
 from ledger.excerpt.fragment import FOREIGN, Fragment, check_fragment, merged
 from ledger.forks.branches import START
@@ -293,8 +294,8 @@ def check_excerpt(
         raise Malformed("the excerpt has too many branches")
 
     unexplained = list(map(parse_note, excerpt.unexplained))
-    compared = [state for fragment in fragments for state in fragment.states]
-    compared += [*limits_of(ledger.rosters, agency).heads, *map(head_in, unexplained)]
+    states = [state for fragment in fragments for state in fragment.states]
+    compared = sizes_by_era([*states, *limits_of(ledger.rosters, agency).heads, *map(head_in, unexplained)])
     if any(root_sizes(one.head, compared, question.sizes) - one.roots.keys() for one in fragments):
         raise MissingData(_INCOMPLETE)
 
