@@ -70,6 +70,10 @@ class Branches:
         """For each era and size: the branch for each root found there, and the branches whose root was not
         read yet. The signer of a log decides how many branches there are, so no root is read twice."""
 
+    def before(self, era: int) -> Branches:
+        """Return the branches of the eras before ``era``, which are all that its opening can name."""
+        return Branches(branch for branch in self.all if branch.head.era < era)
+
     def holding(self, head: Head) -> BranchReader | None:
         """Return a branch that contains the log state ``head`` (era, size, root), or None."""
         if head in self._by_head or not head.size:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ledger.sentence import Sentence
 
 KEY_STOLEN = "key_stolen"
+ROOT_CHANGED = "root_changed"
 REASON_TEXTS = {
     "fork": Sentence("the log had two histories"),
     "key_lost": Sentence("a key was lost"),
@@ -12,5 +13,5 @@ REASON_TEXTS = {
     "restored": Sentence("the node was restored from a backup"),
     "wrong_hour": Sentence("the node's clock was wrong"),
     "invalid_tail": Sentence("the log ended with invalid entries"),
-    "root_changed": Sentence("the root key was changed"),
+    ROOT_CHANGED: Sentence("the root key was changed"),
 }

@@ -123,6 +123,9 @@ class ForkJudge:
         is_left_behind = status not in ("part", "open")
         if self._standing.is_sealed(log.origin.era) or (is_left_behind and not kept_size):
             log.found.downgrade_rules(_LIST_RULES)
+        if self._standing.limits.has_ended(log.origin.era - 1):
+            # A vote has closed those branches, and a thief may have left the nodes no room for them.
+            log.found.downgrade_rules({"reconcile.missing"})
         if status == "open":
             log.found.add("log.forked", self._open_fork_text(log))
         if not is_left_behind:

@@ -9,8 +9,7 @@ from ledger import codec
 from ledger.errors import Malformed
 from ledger.governance.events import Reconcile, parse_governance
 from ledger.governance.roster import ROSTER_BYTES_MAX
-from node.admin.cards import read_entry_file
-from node.reconcile.repair import DRAFT_BYTES_MAX
+from node.directory.opening_file import REPAIR_BYTES_MAX, read_repair
 from pledger.base.files import read_file
 
 FileKind = Literal["roster", "card_draft", "repair_draft", "card", "repair"]
@@ -22,7 +21,7 @@ def kind_of_file(path: Path) -> FileKind | None:
     if raw.lstrip().startswith(b"{"):
         return "roster"
     try:
-        value = codec.decode(raw, bytes_max=DRAFT_BYTES_MAX)
+        value = codec.decode(raw, bytes_max=REPAIR_BYTES_MAX)
     except Malformed:
         return None
     match value:
@@ -30,7 +29,7 @@ def kind_of_file(path: Path) -> FileKind | None:
             return "card_draft"
         case [int(), bytes(), str(), int(), list()]:
             return "repair_draft"
-        case [bytes(), _, _]:
-            records = map(parse_governance, read_entry_file(path).bodies)
+        case [bytes(), _, _, *_]:
+            records = map(parse_governance, read_repair(path).opening.bodies)
             return "repair" if any(isinstance(record, Reconcile) for record in records) else "card"
     return None

@@ -16,6 +16,7 @@ from ledger.governance.events import Card
 from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
+from node.own_log.keyring import needed_keys
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import is_file, make_folder
@@ -145,12 +146,12 @@ class Rotation:
 
 
 def plan_rotation(
-    directory: Path, in_force: Card, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
+    directory: Path, in_force: Card | None, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
 ) -> Rotation:
     """Make new keys for ``uses``, for the card with this ``number``. Changes no file.
 
     If the same card was drafted before, the keys from the first draft are used, unless they are ``stolen`` or
-    banned.
+    banned. Secrets that the card ``in_force`` no longer lists are deleted.
     """
     made: dict[str, bytes] = {}
     changes: list[KeyFileChange] = []
@@ -163,7 +164,7 @@ def plan_rotation(
         names = {use: _secret_name(use, suffix, unsafe) for use in sorted(wanted)}
         added = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
         if added:
-            retired = _retired_secrets(stored, in_force, suffix)
+            retired = _retired_secrets(stored, in_force, suffix) if in_force else []
             changes.append(KeyFileChange(path=path, added=added, retired=retired))
         public = {**stored, **{name: public_key_of(name, seed) for name, seed in added.items()}}
         made |= {use: public[name] for use, name in names.items()}
@@ -182,6 +183,12 @@ def stored_keys(path: Path) -> Mapping[str, bytes]:
     """Return the public keys in a key file by name, if the file exists. The master key has none."""
     keys = read_public_keys(path).keys if is_file(path) else {}
     return {name: key for name, key in keys.items() if name != MASTER}
+
+
+def lacking_uses(stored: Mapping[str, bytes], card: Card) -> list[str]:
+    """Return the uses ("log", "witness", ...) of the node's keys on a card that are not among ``stored``."""
+    held = {(use_of(name), key) for name, key in stored.items()}
+    return [use for use, key in needed_keys(card) if (use, key) not in held]
 
 
 def apply_rotation(rotation: Rotation, passphrase: str | None) -> None:

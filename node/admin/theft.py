@@ -39,6 +39,9 @@ class TheftReport:
     grants: Sequence[DatedGrant]
     """The grants since ``stolen_on`` that the repair leaves valid, the newest first. Without a day, all."""
     dropped_registrars: Sequence[bytes]
+    dropped_urls: Sequence[str]
+    revoked_staff: Sequence[bytes]
+    """The keys that the repair revokes without suspecting their entries."""
     award_keys: Sequence[bytes]
     """All earlier system keys. Their secrets never leave the node's key file."""
     root_files: Sequence[Path]
@@ -69,6 +72,8 @@ def report_theft(config: Config, opening: Sequence[bytes], stolen_on: datetime.d
         stolen_on=stolen_on,
         grants=sorted(grants, key=lambda grant: grant.placed.place, reverse=True),
         dropped_registrars=before.card.card.registrar_keys if before.card else (),
+        dropped_urls=[url for url in before.card.card.urls if url not in card.urls] if before.card else (),
+        revoked_staff=[key for key in after.revoked if key not in before.revoked and key not in after.stolen],
         award_keys=sorted({key for placed in before.cards for key in placed.card.system_keys}),
         root_files=[path for folder in folders for path in root_key_files(folder)],
         recovery_files=[path for folder in folders for path in root_key_files(folder, RECOVERY)],

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from ledger.entry import Entry
-from ledger.errors import Malformed, StoreError
+from ledger import codec
+from ledger.entry import Entry, entry_of
+from ledger.errors import Conflict, Malformed, StoreError
 from ledger.governance.events import card_in
 from ledger.origin import Origin, parse_origin
 from pledger.base.files import PUBLIC_MODE, disk_errors, is_file, read_file, replace_file
@@ -17,6 +20,44 @@ ERA_FILE = "era.entry"
 is open."""
 OVERRIDE_FILE = "era.override"
 """File with the id of an opening that the node applies even while another copy of the node answers."""
+REPAIR_BYTES_MAX = 1024 * 1024
+"""Largest file with a drafted or signed repair. A revocation takes about 100 bytes."""
+
+
+@dataclass(frozen=True, slots=True)
+class SignedRepair:
+    """An era's opening, and the entries with the revocations that do not fit into it."""
+
+    opening: Entry
+    revocations: Sequence[Entry] = ()
+
+    @property
+    def entries(self) -> list[Entry]:
+        return [self.opening, *self.revocations]
+
+    @property
+    def bodies(self) -> list[bytes]:
+        return [body for entry in self.entries for body in entry.bodies]
+
+
+def format_repair(signed: SignedRepair) -> bytes:
+    """Encode a signed repair. Without further revocations, that is the file of a single entry."""
+    opening, *revocations = (
+        [entry.header.raw, entry.signature, list(entry.bodies)] for entry in signed.entries
+    )
+    return codec.encode([*opening, *revocations])
+
+
+def read_repair(path: Path) -> SignedRepair:
+    """Read what `format_repair` has encoded; raise `Malformed` for all other files."""
+    try:
+        match codec.decode(read_file(path, bytes_max=REPAIR_BYTES_MAX)):
+            case [header, signature, bodies, *revocations]:
+                return SignedRepair(entry_of([header, signature, bodies]), list(map(entry_of, revocations)))
+            case other:
+                return SignedRepair(entry_of(other))
+    except Malformed as error:
+        raise Malformed("{name}: not a signed entry: {problem}", name=path.name, problem=error) from None
 
 
 def load_opening(directory: Path) -> Entry:
@@ -45,7 +86,7 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     with disk_errors(path):
         if not is_file(path):
             return None
-    entry = parse_entry_file(read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX), path.name)
+    entry = read_repair(path).opening
     named = parse_origin(card_in(entry.bodies).origin)
     if (named.ledger, named.agency) != (origin.ledger, origin.agency):
         raise Malformed(
@@ -57,7 +98,17 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
     return entry if named.era > origin.era else None
 
 
-def save_era_opening(directory: Path, entry: Entry, *, ignores_copy: bool = False) -> None:
+def load_revocations(directory: Path, opening: Entry) -> Sequence[Entry]:
+    """Read the revocations that belong to ``opening``; raise `Conflict` if another has replaced it."""
+    signed = read_repair(directory / ERA_FILE)
+    if signed.opening != opening:
+        raise Conflict("a newer repair has replaced this one")
+    return signed.revocations
+
+
+def save_era_opening(
+    directory: Path, entry: Entry, revocations: Sequence[Entry] = (), *, ignores_copy: bool = False
+) -> None:
     """Write the signed entry that repairs the log into the agency's directory, where the node finds it.
 
     On return the file is safe on disk.
@@ -65,7 +116,7 @@ def save_era_opening(directory: Path, entry: Entry, *, ignores_copy: bool = Fals
     card_in(entry.bodies)
     if ignores_copy:
         replace_file(directory / OVERRIDE_FILE, entry.header.entry_id.hex().encode())
-    replace_file(directory / ERA_FILE, format_entry_file(entry))
+    replace_file(directory / ERA_FILE, format_repair(SignedRepair(entry, revocations)))
 
 
 def is_copy_ignored(directory: Path, opening: Entry) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -21,11 +21,10 @@ from cli.commands.agency.agency_prompts import (
     sign_command,
     unlock_agency_root,
     unlock_root_key,
-    write_entry_file,
 )
 from cli.commands.agency.node_commands import NodeCommands
 from cli.commands.agency.signed_records import plan_table, records_table
-from cli.commands.agency.theft_text import grant_lines, secret_lines, theft_value
+from cli.commands.agency.theft_text import grant_lines, new_root_lines, secret_lines, theft_value
 from cli.terminal import output
 from cli.terminal.options import (
     ISO_DATE,
@@ -36,10 +35,9 @@ from cli.terminal.prompts import check_wanted
 from cli.wording.answer import Part, Table
 from ledger.days import hour_text
 from ledger.entry import Entry
-from ledger.forks.reasons import KEY_STOLEN
-from ledger.governance.events import card_in, parse_governance
+from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
+from ledger.governance.events import HEADS_MAX, card_in, parse_governance
 from ledger.rules import RULES
-from node.admin.cards import read_entry_file
 from node.admin.copies import CopyCheck
 from node.admin.diagnosis import (
     RESTORED,
@@ -54,12 +52,13 @@ from node.admin.eras import (
     opening_parts,
     plan_era,
     preview_era,
+    registrars_in_doubt,
     sign_opening,
 )
 from node.admin.keys import check_root_key
 from node.admin.theft import report_theft
 from node.directory.config import Config, load_config
-from node.directory.opening_file import ERA_FILE
+from node.directory.opening_file import ERA_FILE, REPAIR_BYTES_MAX, SignedRepair, format_repair, read_repair
 from node.reconcile import repair
 from node.service.folder import NODE_KEY_FILE, ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, is_file, read_file, replace_file
@@ -80,6 +79,7 @@ _REASON = {
     "root_changed": "the agency has a new root key",
 }
 """The explanation of each reason for a new era."""
+_AFTER_A_THEFT = (KEY_STOLEN, ROOT_CHANGED)
 PLANS_MAX = 3
 """Maximum number of attempts. A running node may append entries after the first plan, which outdates it, but
 not while an opening is waiting."""
@@ -103,8 +103,29 @@ stolen_on_option = click.option(
 
 def check_stolen_on(reason: str | None) -> None:
     """Raise `Usage` if ``--stolen-on`` was typed although the repair is not for a theft."""
-    if reason != KEY_STOLEN:
-        refuse_options(["stolen_on"], say("a repair whose reason is not key_stolen"))
+    if reason not in _AFTER_A_THEFT:
+        refuse_options(["stolen_on"], say("a repair whose reason is not key_stolen or root_changed"))
+
+
+def review_registrars(config: Config, decision: EraDecision, *, asks: bool) -> EraDecision:
+    """Name the registrars that a new root key would drop, and let the person at the terminal confirm each."""
+    in_doubt = registrars_in_doubt(config, decision, now())
+    if not in_doubt:
+        return decision
+    output.remark_parts(
+        say(
+            "This folder does not know these registrars. Unless you confirm them (--registrar KEY), they are "
+            "dropped, and the records made under their grants become disputed."
+        ),
+        Table(
+            columns=[say("registrar keys"), say("grants")],
+            rows=[[key.hex(), grants] for key, grants in in_doubt.items()],
+        ),
+    )
+    if decision.drops_other_registrars or not (asks and output.is_attended()):
+        return decision
+    own = [key for key in in_doubt if output.ask_yes(say("Did your agency appoint {key}?", key.hex()))]
+    return replace(decision, registrars=[*decision.registrars, *own], drops_other_registrars=True)
 
 
 def show_plan(
@@ -126,11 +147,11 @@ def show_plan(
     registrars = [key.hex() for key in card_in(next_era.plan.bodies).registrar_keys]
     value = next_era.value | {"draft": None if target is None else str(target), "registrars": registrars}
     advice: list[str] = []
-    if decision.reason_code == KEY_STOLEN:
-        theft = report_theft(config, next_era.plan.bodies, stolen_on)
+    if decision.reason_code in _AFTER_A_THEFT:
+        theft = report_theft(config, next_era.plan.all_bodies, stolen_on)
         value |= theft_value(theft)
         advice += grant_lines(config, theft)
-        if target:
+        if target and decision.reason_code == KEY_STOLEN:
             advice.append(say("The old registrar key is refused from now on, so finish the repair soon."))
     options = _repair_options(config.directory, next_era, decision, stolen_on)
     output.show(
@@ -153,12 +174,13 @@ def sign_repair(
     root_passphrase_file: Path | None,
 ) -> None:
     """Sign a new era's drafted opening entry with the root key. Needs only the draft and the key file."""
-    raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
+    raw = read_file(draft, bytes_max=REPAIR_BYTES_MAX)
     bodies = repair.parse_draft(raw).bodies
     output.remark_parts(*_describe_opening(bodies), records_table(map(parse_governance, bodies)))
     check_registrars(card_in(bodies), registrars)
-    entry = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
-    write_entry_file(target, entry)
+    signed = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
+    replace_file(target, format_repair(signed), mode=PUBLIC_MODE)
+    entry = signed.opening
     output.show(
         {"entry": str(target), **_opening_value(entry)},
         f"signed in ledger {entry.header.ledger_id.hex()}: {target}",
@@ -171,11 +193,12 @@ def post_repair(
 ) -> None:
     """Start a new era by giving the node its signed opening entry."""
     config = load_config(directory)
-    entry = read_entry_file(entry_file)
+    signed = read_repair(entry_file)
+    entry = signed.opening
     check_stolen_on(opening_parts(entry.bodies)[1].reason_code)
     shown = _describe_opening(entry.bodies)
-    install_opening(config, entry, copies=copy_check(is_ignored=ignores_copy, yes=yes))
-    _show_outcome(config, entry, wait_for_era(config, entry), shown, stolen_on)
+    install_opening(config, signed, copies=copy_check(is_ignored=ignores_copy, yes=yes))
+    _show_outcome(config, signed, wait_for_era(config, entry), shown, stolen_on)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -219,12 +242,12 @@ def run_repair(
             output.remark(say("The plan has changed in the meantime."))
             confirmed = _confirm(planned.era, yes=yes)
         passphrase = passphrase_for(planned.rotation, config.directory, secrets.passphrase)
-        entry = sign_opening(apply_era(planned, passphrase), root)
-        install_opening(config, entry, copies=copies)
-        if (outcome := wait_for_era(config, entry)).state != "refused":
+        signed = sign_opening(apply_era(planned, passphrase), root)
+        install_opening(config, signed, copies=copies)
+        if (outcome := wait_for_era(config, signed.opening)).state != "refused":
             break
     shown = _describe_plan(planned.era)
-    _show_outcome(config, entry, outcome, shown if yes or shown != preview else [], stolen_on)
+    _show_outcome(config, signed, outcome, shown if yes or shown != preview else [], stolen_on)
 
 
 def _confirm(next_era: repair.PlannedEra, *, yes: bool) -> Table:
@@ -236,10 +259,14 @@ def _confirm(next_era: repair.PlannedEra, *, yes: bool) -> Table:
 
 
 def _show_outcome(
-    config: Config, entry: Entry, outcome: EraOutcome, shown: Sequence[Part], stolen_on: datetime.date | None
+    config: Config,
+    signed: SignedRepair,
+    outcome: EraOutcome,
+    shown: Sequence[Part],
+    stolen_on: datetime.date | None,
 ) -> None:
     """Print whether the node has applied the repair, and the next steps. Exit with code 3 if it failed to."""
-    value = _opening_value(entry)
+    value = _opening_value(signed.opening)
     commands = NodeCommands(config.directory)
     lines = {
         "open": say("The log is repaired. The node now writes to {origin}.", value["origin"]),
@@ -256,10 +283,11 @@ def _show_outcome(
         advice.append(say("Ask each clerk to open pledger office, or to type: pledger outbox send"))
     if value["reason_code"] == RESTORED:
         advice += forgotten_keys_lines(config)
-    if value["reason_code"] == KEY_STOLEN:
-        theft = report_theft(config, entry.bodies, stolen_on)
+    if value["reason_code"] in _AFTER_A_THEFT:
+        theft = report_theft(config, signed.bodies, stolen_on)
         value |= theft_value(theft)
-        advice += [*grant_lines(config, theft), *secret_lines(config, theft)]
+        advice += grant_lines(config, theft)
+        advice += (secret_lines if value["reason_code"] == KEY_STOLEN else new_root_lines)(config, theft)
     output.show(
         value | {"opening": str(config.directory / ERA_FILE), "is_open": outcome.state == "open"},
         *shown,
@@ -281,8 +309,19 @@ def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
             f"  the revoked staff key {key[:16]}… would be valid again: add --revoke {key}"
             for key in value["lost_revokes"]
         ),
+        *_describe_unclosed(next_era),
         *([_authors_table(next_era)] if value["reason_code"] == KEY_STOLEN else []),
     ]
+
+
+def _describe_unclosed(next_era: repair.PlannedEra) -> Iterator[str]:
+    if next_era.unclosed:
+        yield say(
+            "  branches left out: {branches}. A repair closes at most {most}, and only those of earlier "
+            "eras. If your staff have recorded there, repeat the repair afterwards with --reason fork",
+            branches=next_era.unclosed,
+            most=HEADS_MAX,
+        )
 
 
 def _authors_table(next_era: repair.PlannedEra) -> Table:
@@ -357,6 +396,10 @@ def _repair_options(
         words += ["--rotate", use]
     for key in decision.revoke:
         words += ["--revoke", key.hex()]
+    for key in decision.registrars:
+        words += ["--registrar", key.hex()]
+    if decision.drops_other_registrars:
+        words.append("--drop-other-registrars")
     if stolen_on:
         words += ["--stolen-on", stolen_on.isoformat()]
     return as_typed(words)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -67,6 +67,7 @@ from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.keyfile import RECOVERY
 from pledger.base.system import as_typed
 from pledger.errors import Usage
+from pledger.i18n import say
 
 previous_option = click.option(
     "--previous",
@@ -255,9 +256,22 @@ def _describe_review(roster: Roster, review: Review) -> Iterator[Part]:
         yield Table(columns=["era", "index", "received (UTC)", "entry", "author", "content"], rows=rows)
         if name in roster.agencies:
             yield f"with its new root key, {name} can move its staff's entries into the next era"
+    yield from expired_lines(review.expired)
     yield from _unchecked_lines(review)
     if roster.final_heads and not review.unchecked:
         yield f"until the vote ends, your node cosigns no later entries of {', '.join(roster.final_heads)}"
+
+
+def expired_lines(expired: Mapping[str, int]) -> Iterator[str]:
+    """Yield the price of cutting off a log: the entries that its repair cannot move any more."""
+    for agency, count in expired.items():
+        if count:
+            yield say(
+                "Entries of {agency} that its repair will reject, because their authors' rights have ended: "
+                "{entries}. If more rights end before the repair, that number grows.",
+                agency=agency,
+                entries=count,
+            )
 
 
 def _entry_cells(raw: bytes) -> list[str]:

@@ -23,7 +23,7 @@ def records_table(records: Iterable[Governance], before: Card | None = None) -> 
 
 def plan_table(plan: OpeningPlan) -> Table:
     """Return the table of a repair's opening, with the revocations in the entries that it moves."""
-    table = records_table(map(parse_governance, plan.bodies))
+    table = records_table(map(parse_governance, plan.all_bodies))
     moved = [[say("moved revocation"), _revoke_text(revoke)] for revoke in plan.moved_revokes()]
     return replace(table, rows=[*table.rows, *moved])
 

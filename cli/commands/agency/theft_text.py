@@ -62,6 +62,23 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
         yield say("  {day}: pledger staff revoke {options}", day=grant["granted_on"], options=as_typed(words))
 
 
+def new_root_lines(config: Config, report: TheftReport) -> Iterator[str]:
+    """Yield what the first era of a new root key has ended, although it may have been the agency's own."""
+    if report.dropped_urls:
+        yield say(
+            "The new card has only the address in node.toml, and no longer {urls}. To publish more "
+            "addresses, give all of them: pledger agency card --dir {dir} --url URL --root-key FILE",
+            urls=", ".join(report.dropped_urls),
+            dir=NodeCommands(config.directory).folder,
+        )
+    if report.revoked_staff:
+        yield say(
+            "These keys of your own staff are revoked, so their holders need new keys. Their records stay "
+            "valid: {keys}",
+            ", ".join(key.hex() for key in report.revoked_staff),
+        )
+
+
 def secret_lines(config: Config, report: TheftReport) -> Iterator[str]:
     """Yield what to do about each secret that a repair cannot replace."""
     commands = NodeCommands(config.directory)
