@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from bisect import bisect_left
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Conflict, Malformed, Refused
@@ -100,6 +101,9 @@ class _Trial:
             raise Conflict(
                 "it has used {used} of its {most} cards", used=len(start.authority.cards), most=CARDS_MAX
             )
+        draft = replace(self._history.rosters()[-1], final_heads={})  # or it would allow only its own end
+        rosters = {**start.authority.rosters, draft.hash: draft}
+        start = replace(start, authority=replace(start.authority, rosters=rosters))
         changes = repair.EraChanges(
             log_key=SigningKey(os.urandom(SEED_BYTES)).public_key,
             reason_code=ROOT_CHANGED,

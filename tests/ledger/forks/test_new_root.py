@@ -22,7 +22,6 @@ CONFIRMED = Confirmed(urls=("https://own.example",), system_keys={SYSTEM}, own_r
 def log() -> Log:
     """Return a log with the owner's clerk, and a card that adds a thief's registrar."""
     log = World().logs["district"]
-    write(log, log.grant("clerk"), by="registrar")
     write(log, log.next_card(registrar_keys=(OWN, THIEF)))
     return log
 

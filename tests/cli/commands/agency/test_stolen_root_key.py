@@ -152,7 +152,7 @@ def test_staff_keep_their_rights_when_the_thief_has_removed_their_registrar(thef
     say(*theft.repair, "--yes", "--drop-other-registrars")
     theft.check_healed()
     accept(owner, owner.enrol("x", by="teacher"))
-    say("staff", "revoke", key("district teacher").public_key.hex(), "--dir", owner.directory, "--yes")
+    say("staff", "revoke", key("district teacher").public_key.hex(), "--dir", owner.directory)
 
 
 def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_again(theft: Theft) -> None:
