@@ -42,7 +42,14 @@ from pledger.errors import (
     Undone,
 )
 from pledger.i18n import say, translated, translated_under
-from pledger.protocol.messages import LEFT, OtherAnswer, ProblemAnswer, Unreachable, WrongCertificate
+from pledger.protocol.messages import (
+    LEFT,
+    OtherAnswer,
+    ProblemAnswer,
+    UnconfirmedAddress,
+    Unreachable,
+    WrongCertificate,
+)
 from pledger.protocol.node_name import OtherCopy, OtherNode, PossibleCopy
 
 if TYPE_CHECKING:  # too slow to load for every command
@@ -189,6 +196,16 @@ _BY_CODE: Mapping[str, Advice] = {
     ),
     "record.identity": Advice(page_text=Sentence("This has already been recorded with different values.")),
     "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the workspace's folder")),
+    "backup.address": Advice(
+        terminal=Sentence(
+            "first telephone the agency on a number that you already know, and ask for the address of its "
+            "node. Then repeat this command with --node and the address that they tell you"
+        ),
+        page_todo=Sentence(
+            "First telephone the agency on a number that you already know, and ask for an invitation. "
+            "Create a new key with it, and restore the backup once you have your rights."
+        ),
+    ),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
     "program.closed": Advice(
         terminal=Sentence(
@@ -237,6 +254,17 @@ _BY_ERROR: Mapping[type[BaseException], Advice] = {
         page_todo=Sentence(
             "Show this message to the agency's operator. Signed lists are kept, and will be sent "
             "automatically."
+        ),
+    ),
+    UnconfirmedAddress: Advice(
+        terminal=Sentence(
+            "first telephone the agency on a number that you already know, and ask for the address of its "
+            "node. Then confirm the address that they tell you: pledger join NEW_ADDRESS. Nothing that you "
+            "signed is lost (see pledger outbox list)"
+        ),
+        page_todo=Sentence(
+            "First telephone the agency on a number that you already know, and ask for the address of its "
+            "server. Then open Settings, press “Change the address”, and enter it. Signed lists are kept."
         ),
     ),
     WrongCertificate: Advice(

@@ -258,17 +258,19 @@ class Replicas:
         """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.
 
         The file has the cards that the own log pins, the agency's newest card, and the first card of each
-        recent era.
+        recent era. No pin adds a card of the own agency: workspaces trust the sealing key shown here, and a
+        thief of the root key could pin the card of his own era.
         """
         own = self._own.sequencer.state.authority
         first = [placed.hash for placed in own.cards if placed.place.index == 0][-OPENINGS_MAX:]
         pins = own.adopt.adopt.cards.values() if own.adopt else ()
-        wanted = {pin[1] for pin in pins if pin} | ({own.card.hash} if own.card else set()) | set(first)
+        pinned = {pin[1] for pin in pins if pin}
+        own_cards = {*first, own.card.hash} if own.card else set()
         places = {
             (state.origin.agency, placed.place): (state.origin, placed.place)
             for state in self.states().values()
             for placed in state.authority.cards
-            if placed.hash in wanted
+            if placed.hash in (own_cards if state.origin.agency == self._config.agency else pinned)
         }
         leaves = (self._stores.histories.leaf(*place) for place in places.values())
         return format_card_entries(leaf.entry for leaf in leaves if leaf is not None)

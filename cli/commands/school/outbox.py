@@ -31,7 +31,7 @@ from pledger.errors import Busy, DamagedWorkspace, Usage
 from pledger.i18n import headings, say, say_word, translated
 from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
-from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
+from pledger.protocol.messages import ProblemAnswer, UnconfirmedAddress, Unreachable, is_refusal
 from pledger.protocol.signed_request import ask_newest
 from pledger.workspace.catch_up import catch_up, fetch_missing_records
 from pledger.workspace.families.shares import fetch_ended_shares
@@ -132,7 +132,7 @@ def is_temporary(error: LedgerError | None) -> bool:
     """Return whether an error in sending is temporary, so that another attempt may succeed."""
     if isinstance(error, ProblemAnswer):
         return not is_refusal(error.problem.status)
-    return isinstance(error, Unreachable)
+    return isinstance(error, Unreachable) and not isinstance(error, UnconfirmedAddress)
 
 
 def _try_to_send(

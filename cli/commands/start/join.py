@@ -109,7 +109,8 @@ def join(
     The command creates your keys and prints a check code. Read the code out to whoever is admitting you.
 
     If the command is interrupted, run it again to continue. Staff can also run it again to fetch the node's
-    new keys. If the node has moved, give its new address instead of the invitation.
+    new keys. If the node has moved, give its new address instead of the invitation. Telephone the agency
+    first: pupils' records will be sent to the address that you give.
     """
     is_staff = bool(school or issuer)
     is_agency = any(typed[name] for name in AGENCY_OPTIONS)
@@ -212,7 +213,10 @@ def _reconnect(
         ).with_advice("workspace.other_folder")
     with workspace.locked():
         node = checked_node(invitation_for(workspace, typed))
-        return connect_workspace(workspace, node.source, node.target, node.versions), node
+        connected = connect_workspace(
+            workspace, node.source, node.target, node.versions, is_confirmed=bool(typed)
+        )
+    return connected, node
 
 
 def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:

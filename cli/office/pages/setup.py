@@ -118,10 +118,11 @@ def connect(office: Office, request: PageRequest) -> Answer:
             invitation = invitation_for(workspace, _address(typed))
             with workspace.locked():
                 node = checked_node(invitation, shown.cancel)
-                connect_workspace(workspace, node.source, node.target, node.versions)
+                connect_workspace(workspace, node.source, node.target, node.versions, is_confirmed=True)
         except LedgerError as error:
             return _node_form(office, typed, _describe_node_error(error))
         office.note_contact(is_there=True)
+        office.note_fault(None)
         return GoTo("classes")
 
     return GoTo(f"apart/{office.apart.begin(say('Contacting the server'), do).number}")
@@ -159,9 +160,9 @@ def archive_workspace(office: Office, request: PageRequest) -> Answer:
 
 
 def _node_form(office: Office, typed: str = "", error: ErrorMessage | None = None) -> Page:
-    """Return the page that asks for the node's address, showing the ``typed`` or else the stored address."""
+    """Return the page that asks for the node's address. It never suggests an address from a card."""
     workspace = office.workspace
-    url = typed or (workspace.settings.url if workspace else "")
+    url = typed or (workspace.settings.confirmed_url if workspace else "")
     missing = workspace.database_path if workspace and workspace.settings.url and office.first_step else None
     return page("connect.html", url=url, error=error, missing=missing)
 

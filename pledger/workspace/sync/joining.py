@@ -151,9 +151,14 @@ def invited_unit(invitation: Invitation, typed: str, *, is_issuer: bool) -> tupl
     return check_unit(invitation.unit), invitation.is_issuer
 
 
-def invitation_for_colleagues(workspace: WorkspaceFolder) -> Invitation:
-    """Return the invitation by which further staff join the workspace's school."""
+def invitation_for_colleagues(workspace: WorkspaceFolder) -> Invitation | None:
+    """Return the invitation by which further staff join the workspace's school.
+
+    Return None at an unconfirmed address, because a new workspace trusts the address in its invitation.
+    """
     settings = workspace.settings
+    if not workspace.is_confirmed(settings.url):
+        return None
     invitation = invitation_to(settings.url, workspace.rosters())
     return replace(invitation, unit=settings.unit, is_issuer=settings.is_issuer)
 

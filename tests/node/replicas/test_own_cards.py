@@ -1,0 +1,35 @@
+"""A node shows only those cards of its own agency that are in the log that it writes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ledger import crypto
+from ledger.governance.events import format_governance
+from ledger.governance.quorum import parse_card_entries
+from node.replicas.replica import PulledLeaves
+from pledger.protocol.submission import Submission
+from tests.support.forked_logs import reopened
+from tests.support.witness_nodes import ledger
+
+
+def test_a_thief_cannot_make_the_owners_node_show_his_card_by_pinning_it(tmp_path: Path) -> None:
+    """The root key may sign pins. Workspaces would trust the card's sealing key at the owner's address."""
+    with ledger(tmp_path, ("district", "sport"), pinned=False) as made:
+        agency = made.agencies["district"]
+        world = agency.world
+        log = world.logs["district"]
+        log.take(log.leaf(log.opening()))
+        stolen = reopened([log], reason_code="key_lost")
+        assert stolen.state.authority.card is not None
+        pin = log.adopt(cards={"sport": (2, stolen.state.authority.card.hash)})
+        made.append("district", Submission(entry=agency.public([format_governance(pin)], by="root")))
+
+        replicas = made.nodes["district"].replicas
+        leaves = tuple(stolen.leaves)
+        pulled = PulledLeaves(note=stolen.checkpoint(), start=0, leaves=leaves)
+        begun = replicas.begin_replica(stolen.origin, leaves[0])
+        assert replicas.append_leaves(stolen.origin, pulled, crypto.verify_many, begun)
+
+        shown = parse_card_entries(replicas.card_entries(), world.roster, world.ledger_id)
+        assert shown["district"].card.origin == str(agency.origin)
