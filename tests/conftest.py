@@ -58,6 +58,8 @@ if (
     signal.signal(signal.SIGINT, signal.default_int_handler)
 for variable in [name for name in os.environ if name.startswith("PLEDGER_")]:
     del os.environ[variable]  # a developer's own workspace or passphrase must not reach a test
+# pip may need a developer's web proxy, but urllib, the browsers' drivers and made-up hosts must not use it.
+os.environ["no_proxy"] = f"localhost,127.0.0.1,example,invalid,test,{os.environ.get('no_proxy', '')}"
 os.environ["PLEDGER_ROOT_PASSPHRASE"] = ROOT_PASSPHRASE
 os.environ[i18n.VARIABLE] = "en"  # child processes too, whatever language the computer speaks
 # Key files made in this process open in 10 ms instead of 100: most tests type several commands.

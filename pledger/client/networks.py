@@ -36,4 +36,10 @@ def is_allowed(address: str, own_url: str, networks: Sequence[Network]) -> bool:
     ip = ip_address(address.partition("%")[0])
     if ip.is_loopback and is_on_loopback(own_url):
         return True
-    return (ip.is_global and not ip.is_multicast) or any(ip in network for network in networks)
+    return is_public(address) or any(ip in network for network in networks)
+
+
+def is_public(address: str) -> bool:
+    """Return whether an IP address belongs to a single machine on the internet."""
+    ip = ip_address(address.partition("%")[0])
+    return ip.is_global and not ip.is_multicast
