@@ -187,11 +187,16 @@ def check_recovery_code(ledger: InvitedLedger, heard: str) -> None:
         )
 
 
-def open_log(config: Config, ledger: InvitedLedger, root: RootKey, now: datetime.datetime) -> None:
-    """Store the rosters of an admitted agency, and sign the opening of its log."""
+def plan_log(config: Config, ledger: InvitedLedger) -> InstallPlan:
+    """Plan the opening of an admitted agency's log. Changes nothing."""
     check_recovery_handover(ledger.rosters[:-1], ledger.rosters[-1])
     versions = [(roster, ledger.files.signatures(roster.version)) for roster in ledger.rosters]
     is_new = not is_present(config.directory / OPENING_FILE)
-    apply_install(InstallPlan(config=config, versions=versions, is_new=is_new), root, {}, now)
-    remove_files(config.directory / REQUEST_FILE)
-    setup.finish(config.directory)
+    return InstallPlan(config=config, versions=versions, is_new=is_new)
+
+
+def open_log(plan: InstallPlan, root: RootKey, now: datetime.datetime) -> None:
+    """Store the rosters of an admitted agency, and sign the opening of its log."""
+    apply_install(plan, root, {}, now)
+    remove_files(plan.config.directory / REQUEST_FILE)
+    setup.finish(plan.config.directory)

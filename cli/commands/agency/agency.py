@@ -226,7 +226,7 @@ def card(
     if urls:
         moved_config(config, urls[0], listen)  # refuses a bad --listen before anything is signed
     following = plan.draft.card
-    table = records_table([following], plan.before)
+    table = records_table(plan.draft.ledger_id, [following], plan.before)
     if key_file:
         output.remark_parts(table)
     root = unlock_root_key(key_file, root_passphrase_file) if key_file else None

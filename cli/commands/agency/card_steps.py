@@ -40,9 +40,13 @@ def sign_drafted_card(
     """Sign a drafted card with the root key. Needs only the draft and the key file."""
     unsigned = read_card_draft(draft)
     drafted = unsigned.card
-    output.remark_parts(records_table([drafted]))
+    signed_at = now()
+    output.remark_parts(
+        f"a card for {unsigned.agency}, dated {signed_at.date()}",
+        records_table(unsigned.ledger_id, [drafted]),
+    )
     check_registrars(drafted, registrars)
-    entry = sign_card(unsigned, unlock_agency_root(directory, root_key_file, root_passphrase_file), now())
+    entry = sign_card(unsigned, unlock_agency_root(directory, root_key_file, root_passphrase_file), signed_at)
     write_entry_file(target, entry)
     output.show(
         {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},

@@ -23,7 +23,7 @@ from cli.commands.agency.agency_prompts import (
     unlock_root_key,
 )
 from cli.commands.agency.node_commands import NodeCommands
-from cli.commands.agency.signed_records import plan_table, records_table
+from cli.commands.agency.signed_records import decisions_of, plan_table, records_table
 from cli.commands.agency.theft_text import grant_lines, new_root_lines, secret_lines, theft_value
 from cli.terminal import output
 from cli.terminal.options import (
@@ -158,7 +158,7 @@ def show_plan(
         value,
         *_describe_plan(next_era),
         *_plan_tables(next_era),
-        *([plan_table(next_era.plan)] if target else []),  # without a draft the new keys are placeholders
+        *([plan_table(next_era)] if target else []),  # without a draft the new keys are placeholders
         *advice,
         *_next_steps(config.directory, target, next_era, options),
     )
@@ -175,8 +175,13 @@ def sign_repair(
 ) -> None:
     """Sign a new era's drafted opening entry with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=REPAIR_BYTES_MAX)
-    bodies = repair.parse_draft(raw).bodies
-    output.remark_parts(*_describe_opening(bodies), records_table(map(parse_governance, bodies)))
+    unsigned = repair.parse_draft(raw)
+    bodies = unsigned.bodies
+    output.remark_parts(
+        f"a repair for {unsigned.origin}, drafted at {hour_text(unsigned.hour)} UTC",
+        *_describe_opening(bodies),
+        records_table(unsigned.ledger_id, map(parse_governance, bodies)),
+    )
     check_registrars(card_in(bodies), registrars)
     signed = sign_opening(raw, unlock_agency_root(directory, root_key_file, root_passphrase_file))
     replace_file(target, format_repair(signed), mode=PUBLIC_MODE)
@@ -238,9 +243,11 @@ def run_repair(
     apply_era(planned, passphrase_for(planned.rotation, config.directory, secrets.passphrase))
     for _ in range(PLANS_MAX):
         planned = plan_era(config, decision, now())  # with the same keys, but the log may have grown
-        if plan_table(planned.era.plan) != confirmed:
+        if decisions_of(planned.era) != decisions_of(confirmed):
             output.remark(say("The plan has changed in the meantime."))
             confirmed = _confirm(planned.era, yes=yes)
+        elif plan_table(planned.era) != plan_table(confirmed):
+            output.remark_parts(say("The plan has been brought up to date."), plan_table(planned.era))
         passphrase = passphrase_for(planned.rotation, config.directory, secrets.passphrase)
         signed = sign_opening(apply_era(planned, passphrase), root)
         install_opening(config, signed, copies=copies)
@@ -250,12 +257,12 @@ def run_repair(
     _show_outcome(config, signed, outcome, shown if yes or shown != preview else [], stolen_on)
 
 
-def _confirm(next_era: repair.PlannedEra, *, yes: bool) -> Table:
-    """Show the keys and revocations of a repair, also with ``yes``, and ask; return what was shown."""
-    table = plan_table(next_era.plan)
+def _confirm(next_era: repair.PlannedEra, *, yes: bool) -> repair.PlannedEra:
+    """Show all that the root key will sign, also with ``yes``, and ask; return the confirmed plan."""
+    table = plan_table(next_era)
     output.remark_parts(table)
     check_wanted(f"Open a new era of {next_era.origin.agency}'s log? This cannot be undone.", yes=yes)
-    return table
+    return next_era
 
 
 def _show_outcome(

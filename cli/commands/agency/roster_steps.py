@@ -15,9 +15,11 @@ from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
     describe_changes,
+    describe_first_schema,
     describe_members,
     last_write_text,
 )
+from cli.commands.agency.signed_records import records_table
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
@@ -111,10 +113,11 @@ def sign_roster(
             "give an agency's directory with --dir",
             roster.version - 1,
         )
-    content = [
-        *describe_keys(roster),
-        *(describe_changes(previous, roster) if previous else [kinds_table(roster)]),
-    ]
+    content = describe_keys(roster)
+    if previous is None:
+        content += [kinds_table(roster), *describe_first_schema(roster)]
+    else:
+        content += describe_changes(previous, roster)
     if recovery_key_file is not None:
         review = Review(unchecked=roster.final_heads)
         _confirm_vote(*content, *_describe_review(roster, review), yes=yes)
@@ -199,7 +202,7 @@ def install_roster(
     addresses = _parse_peers(peers, roster)
     root = None
     if plan.is_new:
-        output.remark_parts(*describe_members(roster))
+        output.remark_parts(*describe_members(roster), records_table(plan.ledger_id, plan.first_records))
         root = unlock_agency_root(directory, root_key_file, root_passphrase_file)
     apply_install(plan, root, addresses, now())
     _warn_of_closed_peers(load_config(directory), roster)
@@ -313,11 +316,14 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
 
 
 def describe_keys(roster: Roster) -> list[Part]:
-    """Return what every signer should compare: the keys, logs' final root hashes, and the last write day."""
+    """Return what every signer should compare: the hash, keys, ends of logs, and the last write day."""
     ends = [
-        f"the log of {name} ends at root {end.head.root.hex()}" for name, end in roster.final_heads.items()
+        f"the log of {name} ends at root {end.head.root.hex()}, before era {end.next_era}"
+        for name, end in roster.final_heads.items()
     ]
-    return [*describe_members(roster), *ends, last_write_text(roster)]
+    label = "id" if roster.version == 1 else "hash"
+    heading = f"ledger {roster.ledger}, version {roster.version}, {label} {roster.hash.hex()}"
+    return [heading, *describe_members(roster), *ends, last_write_text(roster)]
 
 
 def kinds_table(roster: Roster) -> Table:

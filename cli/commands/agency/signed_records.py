@@ -6,39 +6,99 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from cli.wording.answer import Table
-from ledger.forks.repair import OpeningPlan
-from ledger.governance.events import Adopt, Card, Governance, Revoke, parse_governance
-from ledger.origin import Place
+from ledger.days import hour_text
+from ledger.forks.branches import START
+from ledger.governance.events import KEYS_MAX, Adopt, Card, Governance, Reconcile, Revoke, parse_governance
+from ledger.origin import Head, Place
+from node.reconcile.repair import PlannedEra
 from pledger.i18n import say
 
+_Rows = Iterator[tuple[str, str]]
 
-def records_table(records: Iterable[Governance], before: Card | None = None) -> Table:
-    """Return each key, address and revocation in ``records``. What the card ``before`` lacks is marked."""
-    rows = [row for record in records for row in _rows(record)]
-    if before is not None:
-        old = set(_rows(before))
-        rows = [(what if (what, value) in old else say("{what} (new)", what), value) for what, value in rows]
+
+def records_table(ledger_id: bytes, records: Iterable[Governance], before: Card | None = None) -> Table:
+    """Return every field of ``records``, unshortened. Keys and addresses that ``before`` lacks are marked."""
+    rows = [(say("ledger id"), ledger_id.hex())]
+    for record in records:
+        rows += _rows(record, before)
     return Table(columns=[say("what"), say("value")], rows=rows, title=say("The root key signs:"))
 
 
-def plan_table(plan: OpeningPlan) -> Table:
+def plan_table(era: PlannedEra) -> Table:
     """Return the table of a repair's opening, with the revocations in the entries that it moves."""
-    table = records_table(map(parse_governance, plan.all_bodies))
-    moved = [[say("moved revocation"), _revoke_text(revoke)] for revoke in plan.moved_revokes()]
+    table = records_table(era.ledger_id, map(parse_governance, era.plan.all_bodies))
+    moved = [[say("moved revocation"), _revoke_text(revoke)] for revoke in era.plan.moved_revokes()]
     return replace(table, rows=[*table.rows, *moved])
 
 
-def _rows(record: Governance) -> Iterator[tuple[str, str]]:
+def decisions_of(era: PlannedEra) -> list[Governance]:
+    """Return the records of a repair without the fields that change while a node simply goes on working."""
+    decisions = list[Governance]()
+    for record in map(parse_governance, era.plan.all_bodies):
+        match record:
+            case Reconcile():
+                decisions.append(replace(record, kept=START, hour=0))
+            case Adopt():
+                decisions.append(replace(record, cards={}))
+            case _:
+                decisions.append(record)
+    return decisions
+
+
+def _rows(record: Governance, before: Card | None) -> _Rows:
     match record:
         case Card():
-            for what, values in _card_values(record).items():
-                yield from ((what, value) for value in values)
-            for key, place in record.void_from.items():
-                yield say("cancel the grants made by"), _since_text(key, place)
+            yield from _card_rows(record, before)
         case Adopt():
-            yield say("roster version"), str(record.version)
+            yield from _adopt_rows(record)
+        case Reconcile():
+            yield from _reconcile_rows(record)
         case Revoke():
             yield say("revoke the staff key"), _revoke_text(record)
+        case _:
+            raise AssertionError(record.kind)  # a new kind of draft needs its rows first
+
+
+def _card_rows(card: Card, before: Card | None) -> _Rows:
+    yield say("ledger/agency/era"), card.origin
+    yield say("card number"), str(card.number)
+    if card.prev is not None:
+        yield say("previous card"), card.prev.hex()
+    old_values = _card_values(before or card)
+    for what, values in _card_values(card).items():
+        for value in values:
+            yield what if value in old_values[what] else say("{what} (new)", what), value
+    for key, place in card.void_from.items():
+        yield say("cancel the grants made by"), _since_text(key, place)
+    if len(card.system_keys) == KEYS_MAX:
+        yield say("system keys left out"), say("all older keys; a repair cannot move their entries")
+
+
+def _adopt_rows(adopt: Adopt) -> _Rows:
+    yield say("roster version"), _with_hash(adopt.version, adopt.hash)
+    for agency, pin in adopt.cards.items():
+        if pin is not None:
+            yield say("card of {agency}", agency), _with_hash(*pin)
+    if unknown := [agency for agency, pin in adopt.cards.items() if pin is None]:
+        yield say("cards not known yet"), ", ".join(unknown)
+
+
+def _reconcile_rows(reconcile: Reconcile) -> _Rows:
+    yield say("reason for the repair"), reconcile.reason_code
+    yield say("the era begins (UTC)"), hour_text(reconcile.hour)
+    yield say("keep the log up to"), _head_text(reconcile.kept)
+    for head in reconcile.closes:
+        yield say("close the branch"), _head_text(head)
+    yield say("entries to move"), _with_hash(*reconcile.moved)
+    yield say("entries to reject"), _with_hash(*reconcile.rejected)
+
+
+def _head_text(head: Head) -> str:
+    return say("era {era}, size {size}, root {root}", era=head.era, size=head.size, root=head.root.hex())
+
+
+def _with_hash(number: int, digest: bytes) -> str:
+    return say("{number}, hash {hash}", number=number, hash=digest.hex())
 
 
 def _card_values(card: Card) -> dict[str, list[str]]:

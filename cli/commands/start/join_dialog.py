@@ -23,6 +23,7 @@ from cli.commands.agency.new_agency import (
     sheet_of,
 )
 from cli.commands.agency.roster_text import describe_changes, describe_members
+from cli.commands.agency.signed_records import records_table
 from cli.terminal import output
 from cli.terminal.options import dir_words, now
 from cli.terminal.prompts import check_wanted, take_passphrase
@@ -178,8 +179,10 @@ def _accept(
                 "holder, not the other agency, for its check code, and add --recovery-code CODE"
             )
         joining.check_recovery_code(ledger, parse_code(heard))
+    plan = joining.plan_log(config, ledger)
+    output.remark_parts(records_table(plan.ledger_id, plan.first_records))
     check_wanted(say("Join the ledger with this roster?"), yes=admission.yes)
-    joining.open_log(config, ledger, unlock(), now())
+    joining.open_log(plan, unlock(), now())
     output.show(
         _agency_value(config) | {"is_admitted": True, "version": newest.version},
         say("{agency} has joined ledger {ledger}.", agency=config.agency, ledger=config.ledger),
