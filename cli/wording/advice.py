@@ -189,6 +189,15 @@ _BY_CODE: Mapping[str, Advice] = {
     ),
     "record.identity": Advice(page_text=Sentence("This has already been recorded with different values.")),
     "workspace.other_folder": Advice(terminal=Sentence("use --home to specify the workspace's folder")),
+    "receipt.old_era": Advice(
+        terminal=Sentence("check the entry against the log: pledger verify ENTRY_ID --ledger INVITATION")
+    ),
+    "card.too_large": Advice(
+        terminal=Sentence(
+            "shorten the card with pledger agency card, using --url or --drop-registrar. If the log accepts "
+            "no card until it is repaired, have the agencies vote for a new root key first"
+        )
+    ),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
     "program.closed": Advice(
         terminal=Sentence(

@@ -30,6 +30,7 @@ from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
 from ledger.tlog.tiles import Tile, bundles_of, tiles_of
 from pledger.base.files import PUBLIC_MODE, write_stream
+from pledger.dossier import zip_reader
 
 ENTRIES_MAX = 1 << 24
 """Most entries that a dossier holds of an era, some 4 GB. A checkpoint with a false, huge size fails here,
@@ -43,12 +44,18 @@ def write(path: Path, members: Iterable[tuple[str, bytes]]) -> int:
     """Write ``members`` to a new ZIP file, and return their number.
 
     ``members`` are pairs of name and content, in order of name. The file appears complete or not at all. Only
-    one member is in memory at a time.
+    one member is in memory at a time. Raises `Malformed` for more members than a reader accepts.
     """
     names = [""]
     with write_stream(path, mode=PUBLIC_MODE) as stream, zipfile.ZipFile(stream, "w") as archive:
         for name, data in members:
             assert names[-1] < name, "members come in order of name, each once"
+            if len(names) > zip_reader.MEMBERS_MAX:
+                raise Malformed(
+                    "more than {most} files are too many for a ZIP file: export the ledger to a folder "
+                    "instead, with -o FOLDER",
+                    zip_reader.MEMBERS_MAX,
+                )
             names.append(name)
             info = zipfile.ZipInfo(name, _DATE)
             info.external_attr = _REGULAR_FILE
@@ -117,7 +124,8 @@ def _branch_members(
     size = parse_checkpoint(parse_note(checkpoint).text).size
     if size > ENTRIES_MAX:
         raise Malformed(
-            "{origin}: {size} entries are too many for a ZIP file: verify the ledger at its URL instead",
+            "{origin}: {size} entries are too many for a ZIP file: export the ledger to a folder instead, "
+            "with -o FOLDER",
             origin=origin,
             size=size,
         )

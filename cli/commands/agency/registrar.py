@@ -230,7 +230,7 @@ def renew_command(
     registrar, scopes = _unlock_with_scopes(agency, authority, passphrase_file)
     grants = _grants_at(school, authority, scopes)
     if until is None:
-        _widen(agency, registrar, grants, keys, yes=yes)
+        _widen(agency, registrar, authority, grants, keys, yes=yes)
         return
     plan = plan_renewal(grants, today, until)
     if plan.due:
@@ -238,7 +238,7 @@ def renew_command(
         table = Table(columns=headings(["key", "school", "role", "until"]), rows=rows)
         check_wanted(say("Renew these grants until {day}?", until), table, yes=yes)
     renewed = [replace(grant, first_day=max(today, grant.first_day), last_day=until) for grant in plan.due]
-    _send_grants(agency, registrar, renewed)
+    _send_grants(agency, registrar, authority, renewed)
     narrow = _too_narrow(agency, [*grants, *renewed])
     _show_renewed(plan, unread_keys(authority, scopes, today, until), until, narrow)
     _advise_widening(narrow, agency.path, url, passphrase_file, school)
@@ -255,9 +255,13 @@ def _grants_at(school: str | None, authority: Authority, scopes: Mapping[bytes, 
     return grants
 
 
-def _send_grants(agency: AgencyDirectory, registrar: SigningKey, grants: Sequence[StaffGrant]) -> None:
+def _send_grants(
+    agency: AgencyDirectory, registrar: SigningKey, authority: Authority, grants: Sequence[StaffGrant]
+) -> None:
     from node.admin.grants import grant_keys
+    from node.admin.renewal import check_room_for_grants
 
+    check_room_for_grants(authority, grants)
     for start in range(0, len(grants), RECORDS_PUBLIC_MAX):
         sent = grant_keys(agency, registrar, grants[start : start + RECORDS_PUBLIC_MAX], now())
         output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
@@ -301,6 +305,7 @@ def _show_renewed(
 def _widen(
     agency: AgencyDirectory,
     registrar: SigningKey,
+    authority: Authority,
     grants: Sequence[StaffGrant],
     keys: Sequence[bytes],
     *,
@@ -314,7 +319,7 @@ def _widen(
     narrow = _too_narrow(agency, [grant for grant in grants if not keys or grant.key in keys])
     if narrow:
         check_wanted(say("Add these kinds of records to the grants?"), _narrow_table(narrow), yes=yes)
-    _send_grants(agency, registrar, [widening.wider for widening in narrow])
+    _send_grants(agency, registrar, authority, [widening.wider for widening in narrow])
     output.show(
         {"widened": list(map(_widening_value, narrow))},
         say("grants extended to more kinds of records: {grants}", len(narrow)),

@@ -16,6 +16,7 @@ from ledger.errors import Malformed, VerificationError
 from ledger.forks.standing import RosterLimits
 from ledger.governance.events import Card
 from ledger.governance.quorum import (
+    OPENINGS_MAX,
     EraKeys,
     is_certified_by_cards,
     parse_card_entries,
@@ -83,6 +84,12 @@ class Cards:
         Raises `VerificationError` if the log is unknown.
         """
         era_keys = self.eras.get(str(origin))
+        if era_keys is None and len(self.logs_of(origin.agency)) >= OPENINGS_MAX:
+            raise VerificationError(
+                "the node lists the keys of only its last {most} eras, and {origin} is not among them",
+                most=OPENINGS_MAX,
+                origin=origin,
+            ).with_advice("receipt.old_era")
         if era_keys is None:
             raise VerificationError(
                 "the node has no card for the log {origin} that is signed with the agency's root key in the "

@@ -14,7 +14,7 @@ from cli.terminal import output
 from node.web.tweetnacl import library_warnings
 from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
-from tests.support.operator_commands import ask, founded, say
+from tests.support.operator_commands import ask, files_in, founded, say
 
 NAMES = ("--agency-title", "north", "--ledger-name", "test")
 NEW = ("agency", "new", "north", *NAMES, "--url", "http://127.0.0.1:1")
@@ -26,14 +26,6 @@ def district(tmp_path: Path) -> Agency:
     agency = founded(tmp_path)["district"]
     agency.node().close()
     return agency
-
-
-def files_in(folder: Path) -> dict[Path, bytes]:
-    """Return the content of each file below a folder, but not the traces of reading a database."""
-    files = {
-        path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.suffix != ".db-shm"
-    }
-    return {path: content for path, content in files.items() if content or path.suffix != ".db-wal"}
 
 
 @pytest.mark.slow
