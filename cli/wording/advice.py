@@ -206,6 +206,15 @@ _BY_CODE: Mapping[str, Advice] = {
             "Create a new key with it, and restore the backup once you have your rights."
         ),
     ),
+    "receipt.old_era": Advice(
+        terminal=Sentence("check the entry against the log: pledger verify ENTRY_ID --ledger INVITATION")
+    ),
+    "card.too_large": Advice(
+        terminal=Sentence(
+            "shorten the card with pledger agency card, using --url or --drop-registrar. If the log accepts "
+            "no card until it is repaired, have the agencies vote for a new root key first"
+        )
+    ),
     "node.not_ready": Advice(terminal=Sentence("the operator can find the cause with pledger node doctor")),
     "program.closed": Advice(
         terminal=Sentence(
