@@ -17,6 +17,7 @@ from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
 from node.own_log.keyring import needed_keys
+from node.service.agency_files import published_keys
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import is_file, make_folder
@@ -146,13 +147,16 @@ class Rotation:
 
 
 def plan_rotation(
-    directory: Path, in_force: Card | None, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
+    config: Config, in_force: Card | None, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
 ) -> Rotation:
     """Make new keys for ``uses``, for the card with this ``number``. Changes no file.
 
-    If the same card was drafted before, the keys from the first draft are used, unless they are ``stolen`` or
-    banned. Secrets that the card ``in_force`` no longer lists are deleted.
+    If the same card was drafted before, the keys from the first draft are used, unless they are ``stolen``,
+    banned or already published: a number comes up again after cards were cut off. Secrets that the card
+    ``in_force`` no longer lists are deleted.
     """
+    directory = config.directory
+    spent = {*stolen, *published_keys(config)}
     made: dict[str, bytes] = {}
     changes: list[KeyFileChange] = []
     suffix = f".{number}"
@@ -160,7 +164,7 @@ def plan_rotation(
     for file, wanted in uses_by_file.items():
         path = directory / file
         stored = stored_keys(path) if wanted else {}
-        unsafe = {name for name, key in stored.items() if key in stolen or is_banned(directory, key)}
+        unsafe = {name for name, key in stored.items() if key in spent or is_banned(directory, key)}
         names = {use: _secret_name(use, suffix, unsafe) for use in sorted(wanted)}
         added = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
         if added:

@@ -223,3 +223,12 @@ def test_draft_and_vote_count_the_entries_that_a_cut_loses(
         assert re.search(r"will reject.*: 2\.", said)
     for wrong in ("district=1:0", "district=1:", "district=1:²", "sport=1"):
         assert "--last-era" in theft.draft("--last-era", wrong, code=2)
+
+
+def test_a_log_whose_cards_were_cut_off_can_be_repaired_again(theft: Theft) -> None:
+    size = theft.owner.status()["size"]
+    theft.post_card()
+    theft.vote("--last-era", f"district=1:{size}")
+    say(*theft.repair, "--yes")
+    at_rest(theft.nodes)
+    assert ask(*theft.repair, "--reason", "key_lost", "--yes")["is_open"]
