@@ -25,6 +25,7 @@ class Confirmed:
     """The keys and addresses that an agency knows to be its own."""
 
     urls: tuple[str, ...]
+    log_keys: Collection[bytes] = ()
     system_keys: Collection[bytes] = ()
     own_registrars: Collection[bytes] = ()
     """The registrar keys that the agency's folder knows. Each counts only until a card first removes it,
