@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from ledger.forks.repair import OpeningTerms
-from ledger.governance.authorization import Authority, PlacedGrant, valid_grants
+from ledger.governance.authorization import Authority, PlacedGrant, trusted_grants, valid_grants
 from ledger.governance.events import KEYS_MAX, Card, Revoke
 from ledger.origin import Place
 
@@ -110,10 +110,8 @@ class Inheritance:
     def _unconfirmed_grants(self) -> Iterator[PlacedGrant]:
         """Yield the unconfirmed grants, ended ones too: the records and slips made under them still count."""
         for key in self._kept.grants:
-            stolen_at = self._kept.stolen.get(key)
-            for placed in valid_grants(self._kept, key):
-                is_suspect = stolen_at is not None and stolen_at <= placed.place
-                if not (is_suspect or self._is_confirmed(placed.author, placed.place)):
+            for placed in trusted_grants(self._kept, key):
+                if not self._is_confirmed(placed.author, placed.place):
                     yield placed
 
     def _is_confirmed(self, registrar: bytes, place: Place) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ledger.governance.authorization import Authority, valid_grants
+from ledger.governance.authorization import Authority, trusted_grants
 from ledger.governance.events import Grant, parse_scope
 from ledger.records.rights import mark_of
 from ledger.schema.vocabulary import Scope
@@ -81,13 +81,13 @@ class GrantIndex:
         return sorted(in_log, key=lambda key: (authority.grants[key][0].place, key))
 
     def newest_scope(self, mark: bytes, authority: Authority) -> Scope | None:
-        """Return the newest scope that has the name of a school or issuer, and whose grant is not void."""
+        """Return the newest scope that has the name of a school or issuer, and whose grant is trusted."""
         if authority is not self._newest_at:
             self._newest = {}
             self._newest_at = authority
         if mark not in self._newest:
             grants = [
-                placed for key in self.keys_at([mark], authority) for placed in valid_grants(authority, key)
+                placed for key in self.keys_at([mark], authority) for placed in trusted_grants(authority, key)
             ]
             grants.sort(key=lambda placed: placed.place)
             openings = (self._scopes.opening(placed.grant.scope) for placed in reversed(grants))

@@ -72,6 +72,13 @@ def test_a_thief_s_telephone_goes_with_the_stolen_registrar_key(school: School, 
     assert parent.see()["about"] == signer_of(parent, ANNA[2]) == named(SCHOOL)
 
 
+def test_a_thief_s_telephone_goes_with_the_key_that_he_admitted(school: School, parent: Parent) -> None:
+    granted_at = Place(1, school.node.own.sequencer.state.size)
+    school.take(school.agency.grant("accomplice", by="root", about=RENAMED))
+    school.take(school.agency.revoke("accomplice", granted_at))
+    assert parent.see()["about"] == named(SCHOOL)
+
+
 def test_a_slip_that_is_not_open_and_a_look_name_the_school(school: School, parent: Parent) -> None:
     state = school.print_slip("boris").ask("slip_state")
     assert isinstance(state, dict) and state["about"] == named(SCHOOL)
