@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ledger.days import day_of
+from ledger.forks.new_root import is_root_new
 from ledger.governance.authorization import Authority, PlacedGrant, apply, valid_grants
 from ledger.governance.events import Card, parse_governance
 from ledger.log.leaf import parse_leaf
@@ -35,6 +36,7 @@ class TheftReport:
     card: Card
     """The card of the new era."""
     title: str
+    has_new_root: bool
     stolen_on: datetime.date | None
     grants: Sequence[DatedGrant]
     """The grants since ``stolen_on`` that the repair leaves valid, the newest first. Without a day, all."""
@@ -69,6 +71,7 @@ def report_theft(config: Config, opening: Sequence[bytes], stolen_on: datetime.d
     return TheftReport(
         card=card,
         title=roster.titles[config.agency],
+        has_new_root=is_root_new(before, roster.agencies[config.agency]),
         stolen_on=stolen_on,
         grants=sorted(grants, key=lambda grant: grant.placed.place, reverse=True),
         dropped_registrars=before.card.card.registrar_keys if before.card else (),

@@ -287,7 +287,10 @@ def _show_outcome(
         theft = report_theft(config, signed.bodies, stolen_on)
         value |= theft_value(theft)
         advice += grant_lines(config, theft)
-        advice += (secret_lines if value["reason_code"] == KEY_STOLEN else new_root_lines)(config, theft)
+        if theft.has_new_root:
+            advice += new_root_lines(config, theft)
+        if value["reason_code"] == KEY_STOLEN:
+            advice += secret_lines(config, theft)
     output.show(
         value | {"opening": str(config.directory / ERA_FILE), "is_open": outcome.state == "open"},
         *shown,

@@ -232,3 +232,12 @@ def test_a_log_whose_cards_were_cut_off_can_be_repaired_again(theft: Theft) -> N
     say(*theft.repair, "--yes")
     at_rest(theft.nodes)
     assert ask(*theft.repair, "--reason", "key_lost", "--yes")["is_open"]
+
+
+def test_an_interrupted_repair_remembers_that_the_nodes_keys_were_stolen_too(theft: Theft) -> None:
+    accept(theft.owner, theft.owner.grant("clerk", by="root"))
+    theft.vote()
+    say(*theft.repair, "--reason", "key_stolen", "-o", theft.folder / "era.draft")
+    said = say(*theft.repair, "--yes")
+    assert "Change the node's passphrase" in said
+    assert "their holders need new keys" in said
