@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 from ledger.excerpt.form import Question
 from ledger.forks.branches import BranchReader
 from ledger.forks.final_head import VoterFacts
 from ledger.forks.standing import Standing
-from node.reconcile.repair import EraChanges
+from ledger.governance.authorization import PlacedGrant
+from ledger.governance.roster import Roster
+from pledger.protocol.submission import Submission
 from tests.adversary.truth import Cosignatures, State
 from tests.support.memory_ledger import Files
 
@@ -17,15 +20,36 @@ Cosigner = Callable[[bytes], Sequence[str]]
 """Returns the lines with which the liar cosigns a checkpoint of an honest log."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class RepairReport:
+    """What a repair tells the operator."""
+
+    rejected: Collection[bytes]
+    """The ids of the rejected entries."""
+    unclosed: int
+    """The number of branches that are left for a further repair."""
+    grants: Collection[PlacedGrant]
+    """The grants that he is asked to go through."""
+
+
 class Agencies(Protocol):
     """The honest nodes. They hear from each other only when a method says so."""
 
     @property
     def running(self) -> Collection[str]:
-        """The agencies that run an honest node. The liar's agency is among them after its repair."""
+        """The agencies that run an honest node. The true owner of the liar's log may be among them."""
 
     def start(self, name: str) -> None:
         """Start the node of an agency that the newest roster has admitted."""
+
+    def start_owner(self, state: State) -> None:
+        """Start the node of the true owner of the liar's log, as if it had written that log so far."""
+
+    def owners_log(self) -> State:
+        """Return the state to which the owner's node would append."""
+
+    def post(self, submission: Submission) -> bool:
+        """Send an entry to the owner's node; return whether it gives a receipt."""
 
     def stop(self, name: str) -> None:
         """Switch a node off for good."""
@@ -57,8 +81,14 @@ class Agencies(Protocol):
     def voter_facts(self, name: str, agency: str) -> VoterFacts[BranchReader]:
         """Return what the node ``name`` knows when its operator votes on the end of a log."""
 
-    def repair(self, name: str, changes: EraChanges) -> None:
-        """Fetch an agency's log back into an empty node, and open the era that the product plans there."""
+    def try_next_opening(self, name: str, draft: Roster) -> None:
+        """Raise a voter's `Conflict` if the new root key in a draft could not continue the liar's log."""
+
+    def rebuild(self, name: str) -> None:
+        """Start an empty node in the place of a lost one, and let it fetch the agency's log back."""
+
+    def repair(self, name: str, reason: str, revoke: Sequence[bytes]) -> RepairReport:
+        """Open the era that the product plans. The operator confirms nothing that the liar has made."""
 
     def dossier(self, name: str) -> Files:
         """Return the files that an auditor exports from a node."""

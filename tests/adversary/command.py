@@ -11,6 +11,7 @@ from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
+from multiprocessing import get_context
 from unittest.mock import patch
 
 from nacl import bindings
@@ -18,7 +19,7 @@ from nacl import bindings
 from tests.adversary.agencies import Agencies
 from tests.adversary.game import Game
 from tests.adversary.in_memory import InMemory
-from tests.adversary.moves import Move, draw_game
+from tests.adversary.moves import DRAWS, Move
 from tests.adversary.on_nodes import on_nodes
 from tests.adversary.truth import Breach, Truth
 from tests.simulator.remembered import KEPT, worked_out_once
@@ -56,10 +57,10 @@ class Table:
             return Breach(f"crash: {type(error).__name__} in {place}", traceback.format_exc(-5))
         return None
 
-    def play_seed(self, seed: int) -> tuple[str, float]:
-        """Return the law that a seed's game breaks or "", and the processor time in seconds."""
+    def play_timed(self, moves: Sequence[Move]) -> tuple[str, float]:
+        """Return the law that a game breaks or "", and the processor time in seconds."""
         start = time.process_time()
-        breach = self.play(draw_game(seed))
+        breach = self.play(moves)
         return breach.law if breach else "", time.process_time() - start
 
     def shrink(self, moves: list[Move], law: str) -> list[Move]:
@@ -80,15 +81,15 @@ class Table:
         return moves
 
 
-def main(words: Sequence[str]) -> int:
+def main(options: argparse.Namespace) -> int:
     """Play the games; return 1 if a law was broken."""
-    options = _parser().parse_args(words)
-    table = Table(on_nodes=options.nodes, asks_second_verifier=not options.one_verifier)
+    draw = DRAWS[options.draw]
+    table = Table(on_nodes=options.nodes, asks_second_verifier=not (options.one_verifier or options.small))
     seeds = range(options.first, options.first + options.games)
     broken: dict[str, list[int]] = {}
     used_s = 0.0
-    with ProcessPoolExecutor(options.jobs) as pool:
-        results = (pool.map if options.jobs > 1 else map)(table.play_seed, seeds)
+    with ProcessPoolExecutor(options.jobs, get_context("fork")) as pool:  # only a fork inherits small bounds
+        results = (pool.map if options.jobs > 1 else map)(table.play_timed, map(draw, seeds))
         for seed, (law, seconds) in zip(seeds, results, strict=True):
             used_s += seconds
             if law and options.stop:
@@ -96,9 +97,10 @@ def main(words: Sequence[str]) -> int:
                 pool.shutdown(cancel_futures=True)
                 return 1
             if law:
+                say(f"seed {seed}: {law}")
                 broken.setdefault(law, []).append(seed)
     for law, failed in sorted(broken.items()):
-        moves = min(map(draw_game, failed), key=len)
+        moves = min(map(draw, failed), key=len)
         if not options.no_shrink:
             moves = table.shrink(moves, law)
         say(f"BROKEN by {len(failed)} seeds, {failed[:8]}: {table.play(moves)}")
@@ -106,18 +108,6 @@ def main(words: Sequence[str]) -> int:
     count = sum(map(len, broken.values()))
     say(f"{count} of {len(seeds)} games break a law; {used_s / len(seeds):.2f} s of processor time a game")
     return 1 if broken else 0
-
-
-def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m tests.adversary", description=__doc__)
-    parser.add_argument("--games", type=int, default=100, help="how many games to play")
-    parser.add_argument("--first", type=int, default=0, help="the seed of the first game")
-    parser.add_argument("--nodes", action="store_true", help="play against real nodes on virtual time")
-    parser.add_argument("--jobs", type=int, default=1, help="how many processes play")
-    parser.add_argument("--stop", action="store_true", help="stop at the first breach, and only name it")
-    parser.add_argument("--no-shrink", action="store_true", help="print games as they were drawn")
-    parser.add_argument("--one-verifier", action="store_true", help="do not ask the second verifier")
-    return parser
 
 
 def say(line: str) -> None:

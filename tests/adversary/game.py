@@ -9,19 +9,22 @@ mark, and -1 the last state that the liar has signed. ``to`` and ``ask`` name ag
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 
-from ledger.errors import MissingData, VerificationError
+from ledger.errors import Conflict, MissingData, VerificationError
 from ledger.forks.final_head import check_end, propose_end, states_cut_off
-from ledger.forks.reasons import KEY_STOLEN
+from ledger.forks.reasons import KEY_STOLEN, ROOT_CHANGED
+from ledger.governance.authorization import PlacedGrant
 from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd, quorum_of
 from ledger.origin import ERA_MAX
-from node.reconcile.repair import EraChanges
+from node.admin.eras import FORK
+from pledger.protocol.submission import Submission
 from tests.adversary import trees
-from tests.adversary.agencies import Agencies
-from tests.adversary.laws import Laws
-from tests.adversary.liar import Liar
+from tests.adversary.agencies import Agencies, RepairReport
+from tests.adversary.laws import Laws, require
+from tests.adversary.liar import NO_ENTRIES, Liar
 from tests.adversary.truth import HONEST, LIAR, Breach, Cosignatures, State, Truth
 from tests.support.memory_ledger import Files, judged
 
@@ -41,21 +44,39 @@ class Game:
         self._draft: LogEnd | None = None
         self._is_rekeyed = False
         """Whether a vote has given the liar's agency a root key that he lacks."""
+        self._is_repaired = False
+        """Whether the owner has taken the log back since the last theft or vote."""
+        self._owner_runs = False
 
-    def found(self, *, size: int = 2, founder: str = LIAR, has_root: bool = True, ask: str = HONEST) -> None:
-        """Begin with one agency, and admit more until there are ``size``. This is the first move."""
+    def found(
+        self,
+        *,
+        size: int = 2,
+        founder: str = LIAR,
+        stolen: str = "all",
+        owner_runs: bool = False,
+        ask: str = HONEST,
+    ) -> None:
+        """Begin with one agency, and admit more until there are ``size``. This is the first move.
+
+        ``stolen`` names the liar's `LOOT`. If the ``owner_runs``, the true node of that agency works on.
+        """
         self.truth = Truth(founder)
         self.agencies = self._make_agencies(self.truth)
         if founder != LIAR:
             self.agencies.start(founder)
             self._next_roster(self._root_names() | {LIAR: f"{LIAR} root"})
-        self.liar = Liar(self.truth, has_root=has_root)
+        self.liar = Liar(self.truth)
         self.laws = Laws(self.truth, self.liar.marked, asks_second_verifier=self._asks_second_verifier)
         self.admit(count=size - len(self._members), meets=False)
         if self._honest:
             self.show(ask="")
             self.agencies.gossip(self.liar.cosign)
             self.write(kind="adopt", ask=ask)
+        self.liar.keep_only(stolen)
+        self._owner_runs = owner_runs
+        if owner_runs:
+            self.agencies.start_owner(self._state(-1))
 
     # The liar
 
@@ -79,6 +100,15 @@ class Game:
             base, kind, by=by, adopt=self.liar.adopt(base, version, pins), text=text, hours_later=hours_later
         ):
             self.show(to=to, ask=ask, hides=hides)
+
+    def post(self, *, kind: str = "mark", by: str = "", pins: str = "true") -> None:
+        """Send an entry to the owner's running node, for which he needs no log key."""
+        if LIAR not in self.agencies.running or kind in NO_ENTRIES:
+            return
+        base = self.agencies.owners_log()
+        adopt = self.liar.adopt(base, "newest", pins)
+        if submission := self.liar.sign(base, kind, by=by, adopt=adopt, text="plain"):
+            self._post(submission)
 
     def open(
         self,
@@ -125,7 +155,7 @@ class Game:
     def claim(self, *, on: int = -1, longer: int = 50, forges: str = "", to: str = HONEST) -> None:
         """Serve what the liar ``forges``, or else an invented root, some leaves ``longer`` than a state."""
         state = self._state(on)
-        for name in self._among(to) if state.path else ():
+        for name in self._among(to) if self.liar.has_log_key(state) else ():
             if forges:
                 self.agencies.show_forged(name, state, self.liar.forge(state, forges))
             else:
@@ -137,12 +167,14 @@ class Game:
 
     def steal(self) -> None:
         """Take the newest root key too, and after a repair all other new keys."""
-        if LIAR in self.agencies.running:
+        if self._is_repaired:
             self.liar.steal(self.truth.state(LIAR, self.agencies.standing(LIAR, LIAR).end))
-            self.agencies.stop(LIAR)
+            if not self._owner_runs:
+                self.agencies.stop(LIAR)
         elif LIAR in self._members:
             self.liar.keys.append(self.truth.key_name(self._members[LIAR]))
         self._is_rekeyed = False
+        self._is_repaired = False
 
     def propose(self, *, on: int = -1, jump: int = 1) -> None:
         """Slip the voters a draft that ends the liar's log where he likes."""
@@ -173,7 +205,7 @@ class Game:
             files = trees.without(files, f"log/{LIAR}/")
         added = {"all": self._last_states(), "nothing": []}.get(adds, self._state(on).eras())
         files = self._with_lies(files, added)
-        if forges and self._state(on).path:
+        if forges and self.liar.has_log_key(self._state(on)):
             files = trees.without(files, f"{self._state(on).log.origin.path}/")
             files |= self.liar.forge(self._state(on), forges)
         if omits:
@@ -198,6 +230,11 @@ class Game:
         """Let the honest nodes exchange everything."""
         self.agencies.gossip(self.liar.cosign)
         self.laws.check_unique()
+
+    def record(self) -> None:
+        """Let the honest teacher send an entry to the owner's node."""
+        if LIAR in self.agencies.running and self._post(self.truth.new_notice("teacher")):
+            self.truth.receipted.append(self.agencies.owners_log())
 
     def audit(self) -> None:
         """Gossip, and let the auditor judge the dossiers of the oldest and the newest honest node."""
@@ -239,7 +276,9 @@ class Game:
         name = self._honest[who % len(self._honest)]
         self.gossip()
         self.agencies.stop(name)
-        self._repair(name, "restored")
+        self._rebuild(name)
+        self.agencies.repair(name, "restored", ())
+        self.gossip()
 
     def draft(self, *, who: int = 0) -> None:
         """Draft the end of the liar's log. He can go on lying before the vote."""
@@ -256,11 +295,13 @@ class Game:
         roots = self._root_names()
         self._is_rekeyed = not expels and self.truth.forgetful <= {LIAR}
         if self._is_rekeyed:
-            roots[LIAR] = f"{LIAR} {self.truth.key_name(self._new_key(LIAR, 'root'))}"
+            end = self._continuable_end(end)
+            roots[LIAR] = f"{LIAR} {self.truth.key_name(self.truth.next_root_key())}"
         else:
             del roots[LIAR]
-        if LIAR in self.agencies.running:
+        if LIAR in self.agencies.running and not (self._owner_runs and self._is_rekeyed):
             self.agencies.stop(LIAR)
+        self._is_repaired = False
         self._next_roster(roots, {LIAR: end})
         self.sulk()
 
@@ -269,12 +310,12 @@ class Game:
         root_key = self._members.get(LIAR)
         if root_key is None or self.truth.key_name(root_key) in self.liar.keys:
             return
-        if LIAR in self.agencies.running or self.truth.forgetful - {LIAR} or self._absent or not self._honest:
+        if self._is_repaired or self.truth.forgetful - {LIAR} or self._absent or not self._honest:
             return
         self.gossip()
         self.sulk()
         needs_no_vote = not self._is_rekeyed and self.laws.are_witnesses_united()
-        self._repair(LIAR, KEY_STOLEN)
+        self._take_log_back()
         if needs_no_vote:
             self._check_healed()
 
@@ -294,6 +335,8 @@ class Game:
         self.audit()
         files = self._dossier()
         self.laws.check_healed(files, self._with_lies(files, self._last_states()))
+        if self._is_repaired:
+            self.laws.check_taken_back(files, self.liar.keys)
 
     def _with_lies(self, files: Files, branches: Sequence[State]) -> Files:
         """Return files with more branches, their hidden certificates, and the evidence of their forks."""
@@ -324,8 +367,21 @@ class Game:
                 return end
         raise Breach("5 healing: the voters refuse a fresh draft", fresh)
 
-    def _propose_end(self, name: str, agency: str) -> LogEnd:
-        return propose_end(self.agencies.standing(name, agency), self.agencies.voter_facts(name, agency))
+    def _continuable_end(self, end: LogEnd) -> LogEnd:
+        """Return ``end``, or the earlier end that a voter's program advises. That advice has to work."""
+        for name in self._honest:
+            try:
+                self.agencies.try_next_opening(name, self.truth.draft_new_root(end))
+            except Conflict as refusal:
+                [(era, size)] = re.findall(rf"--last-era {LIAR}=(\d+):(\d+)", str(refusal))
+                advised = self._propose_end(name, LIAR, int(era), int(size))
+                end = self._agreed_end(LIAR, advised, may_cut=True)
+                self.agencies.try_next_opening(name, self.truth.draft_new_root(end))
+        return end
+
+    def _propose_end(self, name: str, agency: str, *cut: int) -> LogEnd:
+        facts = self.agencies.voter_facts(name, agency)
+        return propose_end(self.agencies.standing(name, agency), facts, *cut)
 
     def _accepts_end(self, name: str, agency: str, end: LogEnd, *, may_cut: bool) -> bool:
         standing = self.agencies.standing(name, agency)
@@ -336,21 +392,53 @@ class Game:
             return False
         return may_cut or not states_cut_off(standing, facts, end.head)
 
-    def _repair(self, name: str, reason: str) -> None:
-        card: dict[str, object] = {"witness_key": self._new_key(name, "witness")}
-        revokes = []
-        if name == LIAR:
-            card["system_keys"] = (self._new_key(name, "system"),)
-            card["registrar_keys"] = (self._new_key(name, "registrar"),)
-            revokes.append(Revoke(key=self.truth.public_key(name, "clerk"), suspect_from=None))
-        log_key = self._new_key(name, "log")
-        changes = EraChanges(log_key=log_key, reason_code=reason, card=card, revokes=tuple(revokes))
-        self.truth.forgetful.add(name)
-        self.agencies.repair(name, changes)
-        self.gossip()
+    def _post(self, submission: Submission) -> bool:
+        """Return whether the owner's node takes an entry. The log is public, so the liar can build on it."""
+        is_taken = self.agencies.post(submission)
+        if is_taken and not self._is_repaired:
+            self.liar.states.append(self.agencies.owners_log())
+        return is_taken
 
-    def _new_key(self, agency: str, use: str) -> bytes:
-        return self.truth.public_key(agency, f"{use}.{next(self.truth.numbers)}")
+    def _rebuild(self, name: str) -> None:
+        self.truth.forgetful.add(name)
+        self.agencies.rebuild(name)
+
+    def _take_log_back(self) -> None:
+        """Do what docs/ERAS.md tells an operator who knows which of his keys were stolen."""
+        if LIAR not in self.agencies.running:
+            self._rebuild(LIAR)
+            self.laws.note_lost_disk(self.agencies.standing(LIAR, LIAR).branches)
+        reason = KEY_STOLEN if self.liar.has_robbed_server else ROOT_CHANGED
+        revoke = [self.truth.public_key(LIAR, "clerk")] if "clerk" in self.liar.keys else []
+        report = self._open_era(reason, revoke)
+        self._is_repaired = True
+        for key in sorted({placed.grant.key for placed in report.grants if self._needs_a_person(placed)}):
+            self._revoke(key)
+        # An opening closes only earlier eras. The plan advises another repair if staff have recorded later.
+        last_recorded = max(state.era for state in self.truth.receipted)
+        while report.unclosed and self.agencies.owners_log().era <= last_recorded:
+            report = self._open_era(FORK, ())
+
+    def _open_era(self, reason: str, revoke: Sequence[bytes]) -> RepairReport:
+        report = self.agencies.repair(LIAR, reason, revoke)
+        self.laws.note_rejected(report.rejected)
+        self.gossip()
+        return report
+
+    def _needs_a_person(self, placed: PlacedGrant) -> bool:
+        """Return whether the thief has made a grant with the owner's registrar key, as no program can tell.
+
+        The operator revokes no other grant by hand, because that would hide a fault of the repair.
+        """
+        is_root = any(placed.author == roster.agencies.get(LIAR) for roster in self.truth.rosters)
+        is_own_registrar = not is_root and placed.author not in self.truth.false_keys
+        return is_own_registrar and placed.grant in self.truth.false_grants
+
+    def _revoke(self, key: bytes) -> None:
+        state = self.agencies.owners_log()
+        registrar = self.truth.key_name(state.card.registrar_keys[0])
+        entry = state.log.entry([Revoke(key=key, suspect_from=None)], by=registrar)
+        require(self._post(Submission(entry=entry)), "5 healing: the repaired node refuses a revocation")
 
     def _next_roster(self, roots: Mapping[str, str], ends: Mapping[str, LogEnd] | None = None) -> None:
         self.truth.world.next_roster(roots, final_heads=ends or {})

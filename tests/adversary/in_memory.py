@@ -1,7 +1,8 @@
 """Honest agencies without databases or a network, which decide by the product's pure rules.
 
-Real: leaf rules, standing, the witness's rule, quorums, pins, final heads, and the plan of a repair.
-Imitated: what a node stores and serves, and how it collects the facts for those rules.
+Real: leaf rules, standing, the witness's rule, quorums, pins, final heads and their trial, the plan of a
+repair, and what a new root key inherits.
+Imitated: what a node stores and serves, how it collects the facts for those rules, and its new keys.
 """
 
 from __future__ import annotations
@@ -9,7 +10,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import chain
+from types import SimpleNamespace
 
 from ledger.entry import Entry
 from ledger.errors import MissingData
@@ -17,19 +20,26 @@ from ledger.excerpt.cut import cut_excerpt
 from ledger.excerpt.form import Question, format_message
 from ledger.forks import final_head, repair
 from ledger.forks.branches import Branches
+from ledger.forks.new_root import Confirmed, Inheritance, foreign_eras, is_root_new
 from ledger.forks.reasons import KEY_STOLEN
 from ledger.forks.standing import ProvenBranch, Standing, limits_of, standing_of
 from ledger.forks.witness_rule import HOURS_AHEAD_MAX, LogFacts, timely_size, why_not_cosign
-from ledger.governance.authorization import SignedCard
+from ledger.governance.authorization import SignedCard, valid_grants
+from ledger.governance.events import Card, Revoke
 from ledger.governance.quorum import format_card_entries
+from ledger.governance.roster import Roster
 from ledger.log.layout import PieceKind
-from ledger.origin import ERAS_AHEAD_MAX, Head
+from ledger.log.state import ChainState, Seen
+from ledger.origin import ERAS_AHEAD_MAX, Head, Origin
 from ledger.tlog.note import Note, parse_note
-from node.reconcile.repair import EraChanges
+from node.admin.next_opening import _Trial
+from node.directory.rosters import with_rosters
+from node.own_log.keyring import needed_keys
 from node.witness.pinning import wanted_adopt
 from node.witness.witness import cosignatures_first
+from pledger.protocol.submission import Submission
 from tests.adversary import trees
-from tests.adversary.agencies import Cosigner
+from tests.adversary.agencies import Cosigner, RepairReport
 from tests.adversary.truth import LIAR, Cosignatures, State, Truth, cosignature
 from tests.support.forked_logs import sign_opening
 from tests.support.memory_ledger import HOUR, Files, judged
@@ -38,10 +48,10 @@ from tests.support.memory_ledger import HOUR, Files, judged
 class MemoryNode:
     """What an honest agency holds, and what it has cosigned. It serves the product as `HeldLogs`."""
 
-    own: State
-
     def __init__(self, truth: Truth, name: str) -> None:
         self.name = name
+        self.own: State | None = None
+        """The last state that this node has written; None in a rebuilt node until its repair."""
         self.branches: dict[str, list[State]] = {}
         """By agency, in the order of arrival."""
         self.cards: dict[bytes, SignedCard] = {}
@@ -84,6 +94,26 @@ class MemoryNode:
         assert state.is_valid, state.log.judged()
         self.own = state
         self.store(state)
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether a vote has ended this node's era, or somebody else has written in it or after it."""
+        if self.name != LIAR:
+            return False
+        standing = self.standing(self.name)
+        rivals = (branch.reader for branch in standing.live if branch.head.era >= self.own.era)
+        return standing.limits.has_ended(self.own.era) or not all(map(self.own.continues, rivals))
+
+    def accept(self, entry: Entry) -> bool:
+        """Append a valid entry, unless it is a card with keys that this node lacks."""
+        log = self.own.log
+        [verdict] = log.judge(log.leaf(entry, hour=self.own.hour))
+        cards = (record for record in verdict.governance if isinstance(record, Card))
+        lacks_keys = any(needed_keys(card) != needed_keys(self.own.card) for card in cards)
+        if self.is_stopped or verdict.violations or lacks_keys:
+            return False
+        self.write(self._truth.write(self.own, entry))
+        return True
 
     def standing(self, agency: str) -> Standing[State]:
         proven = [self._proven(branch) for branch in self.branches.get(agency, ())]
@@ -129,7 +159,7 @@ class MemoryNode:
     def pin(self) -> None:
         """Adopt the newest roster and the newest cards."""
         others = {agency: self.log_of(agency).log.state for agency in self.branches if agency != self.name}
-        system = self._truth.key_name(self.own.card.system_keys[-1])
+        system = self._truth.key_name(self.own.card.system_keys[0])
         while adopt := wanted_adopt(self.own.log.state, others, self._truth.rosters):
             entry = self.own.log.entry([adopt], by=system, created_day=len(self.own.path))
             self.write(self._truth.write(self.own, entry))
@@ -199,38 +229,64 @@ class MemoryNode:
             is_alone=False,
         )
 
-    def open_era(self, changes: EraChanges) -> None:
-        """Plan and open an era, as `node.reconcile.repair.plan` does."""
+    def open_era(self, reason: str, revoke: Sequence[bytes]) -> RepairReport:
+        """Plan and open an era, as `node.admin.eras` and `node.reconcile.repair.plan` do."""
         standing = self.standing(self.name)
         facts = self._branch_facts(standing)
         era = facts.final_head.next_era if facts.final_head else standing.last_era + 1
-        branches = Branches(branch for branch in self.branches[self.name] if branch.era < era)
-        if changes.reason_code == KEY_STOLEN:
-            facts = replace(facts, trusted=self.branches[self.name][0].at(1).head)
+        branches = standing.branches.before(era)
+        own = self.own or self.branches[self.name][0].at(1)
+        if reason == KEY_STOLEN:
+            facts = replace(facts, trusted=own.head)
         head = repair.before_unknown_pins(repair.choose_kept(branches, facts), standing, self.cards)
         kept = self._truth.state(self.name, head)
         log = kept.next_era(era)
-        roster = self._truth.world.roster
-        pins = kept.authority.adopts[-1].pins_under(roster) if kept.path else {}
-        make_card = log.next_card if kept.path else log.card
-        terms = repair.OpeningTerms(
-            root_key=roster.agencies[self.name],
-            card=make_card(origin=str(log.origin), log_key=changes.log_key, **changes.card),
-            adopt=log.adopt(cards={name: pins.get(name) for name in roster.agencies if name != self.name}),
-            revokes=changes.revokes,
-            hour=kept.hour,
-            reason_code=changes.reason_code,
-        )
-        closes = repair.choose_closes(branches, kept.head)
+        terms = self._terms(kept, era, reason, revoke)
+        foreign: Collection[int] = ()
+        if is_root_new(kept.authority, terms.root_key):
+            keys = set(kept.authority.uses) - self._truth.false_keys
+            confirmed = Confirmed(urls=(log.url,), log_keys=keys, system_keys=keys, own_registrars=keys)
+            terms = Inheritance(kept.authority, confirmed).restrict(terms)
+            foreign = foreign_eras(kept.authority, confirmed)
+        closes = repair.choose_closes(branches, kept.head, [state.head for state in own.eras()], foreign)
         plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
         if lost := plan.lost_revokes(standing):
             terms = replace(terms, revokes=(*terms.revokes, *lost))
             plan = repair.plan_opening(log.state, branches, closes, terms, log.before.__contains__)
-        opening = sign_opening(log.state, plan, log.key(self._truth.key_name(terms.root_key)))
-        leaves = repair.opening_leaves(
-            log.state, opening, [leaf.entry for leaf in plan.lists.moved], kept.hour
-        )
+        root = self._truth.key_name(terms.root_key)
+        opening = sign_opening(log.state, plan, log.key(root))
+        following = [leaf.entry for leaf in plan.lists.moved]
+        following += [log.entry([record], by=root) for record in plan.further_revokes]
+        leaves = repair.opening_leaves(log.state, opening, following, kept.hour)
         self.write(self._truth.branch(self.name, era, leaves))
+        after = self.own.authority
+        return RepairReport(
+            rejected=[entry.entry_id for entry in plan.lists.rejected],
+            unclosed=len(set(repair.branches_to_close(standing.branches, kept.head)) - set(closes)),
+            grants=[placed for key in kept.authority.grants for placed in valid_grants(after, key)],
+        )
+
+    def _terms(self, kept: State, era: int, reason: str, revoke: Sequence[bytes]) -> repair.OpeningTerms:
+        log = kept.next_era(era)
+        roster = self._truth.world.roster
+        pins = kept.authority.adopts[-1].pins_under(roster) if kept.path else {}
+        make_card = log.next_card if kept.path else log.card
+        return repair.OpeningTerms(
+            root_key=roster.agencies[self.name],
+            card=self._with_new_keys(make_card(origin=str(log.origin)), reason),
+            adopt=log.adopt(cards={name: pins.get(name) for name in roster.agencies if name != self.name}),
+            revokes=tuple(Revoke(key=key, suspect_from=None) for key in revoke),
+            hour=kept.hour,
+            reason_code=reason,
+        )
+
+    def _with_new_keys(self, card: Card, reason: str) -> Card:
+        """Replace the node's keys, and the registrars too if they are stolen or none is the owner's."""
+        new_key = partial(self._truth.new_key, self.name)
+        if reason == KEY_STOLEN or self._truth.false_keys.issuperset(card.registrar_keys):
+            card = replace(card, registrar_keys=(new_key("registrar"),))
+        single = {f"{use}_key": new_key(use) for use in ("log", "witness", "node", "sealing")}
+        return replace(card, system_keys=(new_key("system"), *card.system_keys), **single)
 
     def _branch_facts(self, standing: Standing[State]) -> repair.BranchFacts:
         held = self.branches[self.name]
@@ -251,6 +307,28 @@ class MemoryNode:
         )
 
 
+class _TrialLogs:
+    """Serves a voter's trial of an opening in the place of `StoredLogs`."""
+
+    def __init__(self, truth: Truth, node: MemoryNode, rosters: Sequence[Roster]) -> None:
+        self._truth = truth
+        self._node = node
+        self._rosters = rosters
+        self.limits = partial(limits_of, rosters)
+
+    def branches(self, agency: str) -> Branches:
+        return Branches(self._node.branches[agency])
+
+    def open_era(self, origin: Origin, kept: Head) -> ChainState:
+        return with_rosters(self.below(origin, kept).next_era(origin.era).state, self._rosters)
+
+    def below(self, origin: Origin, kept: Head) -> State:
+        return self._truth.state(origin.agency, kept)
+
+    def seen(self, kept: State) -> Seen:
+        return kept.log.entry_ids().__contains__
+
+
 class InMemory:
     """See `Agencies`."""
 
@@ -266,6 +344,16 @@ class InMemory:
         empty = self._truth.begin(name)
         self._nodes[name] = MemoryNode(self._truth, name)
         self._nodes[name].write(self._truth.write(empty, empty.log.opening()))
+
+    def start_owner(self, state: State) -> None:
+        self._nodes[LIAR] = MemoryNode(self._truth, LIAR)
+        self._nodes[LIAR].write(state)
+
+    def owners_log(self) -> State:
+        return self._nodes[LIAR].own
+
+    def post(self, submission: Submission) -> bool:
+        return self._nodes[LIAR].accept(submission.entry)
 
     def stop(self, name: str) -> None:
         del self._nodes[name]
@@ -299,16 +387,17 @@ class InMemory:
     def gossip(self, liar: Cosigner, *, is_patient: bool = False) -> None:
         self._exchange()
         self._certify_own_logs(liar)
-        if repaired := self._nodes.get(LIAR):
-            repaired.append_late_entries()
+        if (owner := self._nodes.get(LIAR)) and not owner.is_stopped:
+            owner.append_late_entries()
             self._certify_own_logs(liar)
 
     def _certify_own_logs(self, liar: Cosigner) -> None:
-        for node in self._nodes.values():
+        working = [node for node in self._nodes.values() if not node.is_stopped]
+        for node in working:
             node.pin()
         self._exchange()
-        restored_last = sorted(self._nodes.values(), key=lambda node: node.own.era)
-        for owner in self._nodes.values():
+        restored_last = sorted(working, key=lambda node: node.own.era)
+        for owner in working:
             if LIAR not in self._nodes:
                 owner.known.add(owner.own, liar(owner.own.note))
             lines = Cosignatures()
@@ -327,10 +416,21 @@ class InMemory:
     def voter_facts(self, name: str, agency: str) -> final_head.VoterFacts[State]:
         return self._nodes[name].voter_facts(agency)
 
-    def repair(self, name: str, changes: EraChanges) -> None:
+    def try_next_opening(self, name: str, draft: Roster) -> None:
+        rosters = [*self._truth.rosters, draft]
+        logs = _TrialLogs(self._truth, self._nodes[name], rosters)
+        end = draft.final_heads[LIAR]
+        origin = Origin("test", LIAR, end.next_era)
+        trial = _Trial(SimpleNamespace(logs=logs, rosters=lambda: rosters), origin, HOUR)
+        if trial.holds(end.head):
+            trial.count_expired(end.head)
+
+    def rebuild(self, name: str) -> None:
         self._nodes[name] = MemoryNode(self._truth, name)
         self._exchange()
-        self._nodes[name].open_era(changes)
+
+    def repair(self, name: str, reason: str, revoke: Sequence[bytes]) -> RepairReport:
+        return self._nodes[name].open_era(reason, revoke)
 
     def dossier(self, name: str) -> Files:
         node = self._nodes[name]

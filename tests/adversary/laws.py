@@ -6,7 +6,7 @@ count follows from `truth`. The product's `Standing` is the thing that is judged
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
@@ -19,6 +19,8 @@ from ledger.excerpt.answers import Answers
 from ledger.excerpt.form import Question
 from ledger.excerpt.view import Informant
 from ledger.excerpt.whole import read_whole
+from ledger.forks.branches import Branches
+from ledger.governance.authorization import valid_grants, void_span
 from ledger.governance.quorum import parse_card_entries
 from ledger.origin import Place, parse_origin
 from ledger.tlog.tiles import decode_bundle, encode_bundle
@@ -118,7 +120,9 @@ class Dossier:
 
     def may_doubt(self, logged: State, ledger: TrustedSource) -> bool:
         """Return whether an entry's key is reported stolen, or the log's last roster version has retired."""
-        return logged.entry.header.author in self.end.authority.stolen or ledger.is_retired(self.end.roster)
+        author = logged.entry.header.author
+        is_void = void_span(self.end.authority, author, logged.place) is not None
+        return is_void or author in self.end.authority.stolen or ledger.is_retired(self.end.roster)
 
     def certified(self, agency: str = LIAR) -> list[State]:
         logs = (
@@ -162,6 +166,8 @@ class Laws:
         self._read_whole: dict[Dossier, Answers] = {}
         self._earlier: Dossier | None = None
         self._copied: list[Files] = []
+        self._given_up: set[bytes | None] = set()
+        """The entries that a repair has named as rejected, or that the repairing node could not get."""
         self.last: Dossier | None = None
         """The dossier that was judged last, for scripted games."""
 
@@ -302,6 +308,42 @@ class Laws:
             for problem in (dossier := self._judge(self._copy_with(files))).report.problems:
                 require(self._is_excused(problem), f"5 healing: {problem.code} stays in a copy", dossier)
 
+    def note_lost_disk(self, fetched: Branches) -> None:
+        """Expect of a rebuilt node only the entries that the other agencies have given back to it."""
+        states = (self._truth.state(LIAR, branch.head) for branch in fetched.all)
+        held = {entry_id for state in states for entry_id in state.log.entry_ids()}
+        self._given_up |= {state.entry_id for state in self._truth.receipted} - held
+
+    def note_rejected(self, entry_ids: Iterable[bytes]) -> None:
+        self._given_up.update(entry_ids)
+
+    def check_taken_back(self, files: Files, thiefs_keys: Collection[str]) -> None:
+        """Law 5 after a repair: the thief has no right left, and no honest entry has vanished in silence."""
+        dossier = self._judge(files)
+        for right in self._rights_of(thiefs_keys, dossier.end):
+            raise Breach(f"5 healing: the thief keeps {right}", dossier)
+        for state in self._truth.receipted:
+            is_accounted_for = state.entry_id in dossier.logged or state.entry_id in self._given_up
+            require(is_accounted_for, "5 healing: a receipted entry has vanished", f"{state}\n{dossier}")
+
+    def _rights_of(self, thiefs_keys: Collection[str], end: State) -> Iterator[str]:
+        """Yield each right that the thief has at the end of a log.
+
+        A stolen system key may stay on the card behind the new one, or its true entries could not be moved.
+        """
+        card = end.card
+        retired = set(card.system_keys[1:]) - self._truth.false_keys
+        for key, use in {**card.uses, card.sealing_key: "sealing"}.items():
+            if key not in retired and self._truth.key_name(key) in thiefs_keys:
+                yield f"a {use} key"
+        if set(card.urls) - {end.log.url}:
+            yield "an address"
+        staff = {end.log.key(name).public_key for name in thiefs_keys}
+        for key in set(end.authority.grants) - set(end.authority.revoked):
+            for placed in valid_grants(end.authority, key):
+                if key in staff or placed.grant in self._truth.false_grants:
+                    yield "a grant"
+
     def _judge(self, files: Files) -> Dossier:
         """Check the laws that hold for any files, whoever has chosen them."""
         content = frozenset(files.items())
@@ -372,7 +414,11 @@ class Laws:
             is_guilty = is_claimed or _is_split([*signed, *dossier.final()])
             require(is_guilty, "4 fair: a closed fork is held open", dossier)
         if self._mark.author in dossier.end.authority.revoked:
-            require(self._mark.author in self._truth.revoked, "4 fair: an invented revocation holds", dossier)
+            # A single grant cannot be withdrawn, so the owner revokes a key to which the thief gave rights.
+            grants = dossier.end.authority.grants.get(self._mark.author, ())
+            has_false_grant = any(placed.grant in self._truth.false_grants for placed in grants)
+            is_justified = has_false_grant or self._mark.author in self._truth.revoked
+            require(is_justified, "4 fair: an invented revocation holds", dossier)
 
     def _check_proof(self, dossier: Dossier) -> None:
         """Law 6: the proof of the teacher's mark verifies only if the mark counts, and then it does."""

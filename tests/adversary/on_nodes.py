@@ -1,35 +1,52 @@
 """Honest agencies as real nodes, with databases, gossip and witnesses, on virtual time.
 
 The liar controls the network: between two rounds of gossip he delays all messages among honest nodes.
-Operators do what the commands do, which is to put a signed roster or opening into the node's directory.
+Operators put signed rosters into the node's directory, and repair with the code of ``pledger repair``.
 """
 
 from __future__ import annotations
 
 import asyncio
+import datetime
 import logging
 import shutil
 from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
+from random import Random
 from typing import Any
 from unittest.mock import patch
 
 from ledger.excerpt.form import Question, format_message
 from ledger.forks.final_head import VoterFacts
 from ledger.forks.standing import Standing
+from ledger.governance.roster import Roster
+from ledger.log.state import head_of
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.merkle import prove_consistency
 from ledger.tlog.note import parse_note
+from node.admin import keys
+from node.admin.copies import CopyCheck
+from node.admin.diagnosis import complete_decision
+from node.admin.eras import (
+    EraDecision,
+    apply_era,
+    install_opening,
+    plan_era,
+    registrars_in_doubt,
+    sign_opening,
+)
 from node.admin.log_ends import voter_facts
+from node.admin.next_opening import try_next_openings
+from node.admin.theft import report_theft
 from node.api.routes import answer
-from node.directory.opening_file import save_era_opening
 from node.directory.rosters import save_roster
 from node.gossip.cosigning import format_add_checkpoint
 from node.gossip.pull_schedule import PAUSE_MAX_S
-from node.reconcile import repair
 from node.replicas.excerpts import Excerpts
+from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from node.service.node import Node
 from node.service.status import routes_of
 from node.service.upgrade import SCHEMAS
@@ -38,18 +55,19 @@ from node.store.log_state import StoredBranch
 from node.store.sqlite import SqliteDatabase
 from node.witness.pinning import wanted_adopt
 from node.witness.witness import ADD_CHECKPOINT_PATH
-from pledger.base import failures
+from pledger.base import failures, keyfile
 from pledger.dossier import archive
 from pledger.dossier.sources import HttpSource
 from pledger.protocol.heads import HEADS_PATH, HeadRow
 from pledger.protocol.messages import MSGPACK, Procedure, Request, Response
+from pledger.protocol.submission import Submission, format_submission
 from tests.adversary import trees
-from tests.adversary.agencies import Cosigner
+from tests.adversary.agencies import Cosigner, RepairReport
 from tests.adversary.liar_server import LiarServer
 from tests.adversary.truth import HONEST, LIAR, Breach, Cosignatures, State, Truth, port_of
-from tests.support.agencies import Agency, _write_directory, prepare_databases
-from tests.support.memory_ledger import HOUR, Files, key
-from tests.support.virtual_network import WIRE_S, Net
+from tests.support.agencies import PASSPHRASE, Agency, _write_directory, prepare_databases
+from tests.support.memory_ledger import HOUR, Files, key, seed
+from tests.support.virtual_network import WIRE_S, Net, Peer
 
 PULL_S = 0.25
 """Virtual seconds for a node to fetch an era from the liar."""
@@ -58,6 +76,7 @@ QUIET_S = 8.0
 """Gossip ends after so long without a change, because the liar may have made agreement impossible."""
 PATIENT_S = 1.5 * PAUSE_MAX_S
 """The same if the honest nodes have to succeed: longer than any pause between two attempts."""
+NOW = datetime.datetime.fromtimestamp(HOUR * 3600, datetime.UTC)
 INTERVALS = {"publish_interval_s": 1.0, "pull_interval_s": 1.0}
 
 
@@ -73,6 +92,17 @@ class _HostileNet(Net):
         self.is_open = asyncio.Event()
         self.may_pass_liars_log = asyncio.Event()
         self.may_pass_liars_log.set()
+
+    def start(self, name: str, number: int = 0, *, is_vouched: bool = False) -> Peer:
+        """Start a node that reads its key file, to which a repair adds keys."""
+        config = self.agencies[name].config()
+        prepare_databases(config)
+        read = partial(keyfile.read_key_file, config.directory / NODE_KEY_FILE, PASSPHRASE)
+        chance = Random(f"{name} {number}")
+        node = Node(
+            config, read(), chance.randbytes, is_vouched=is_vouched, host="machine", read_secrets=read
+        )
+        return self.serve(name, node, chance)
 
     async def carry(self, sender: str, name: str | None, request: Request) -> Response:
         is_hijacked = LIAR not in self.peers or (
@@ -112,6 +142,18 @@ class _Auditor:
         return answer(self._routes, request, HOUR)
 
 
+@dataclass
+class _KnownChance:
+    """Replaces `os` where the product makes keys, so that a seed fixes them and the liar can steal them."""
+
+    truth: Truth
+    agency: str
+
+    def urandom(self, size: int) -> bytes:
+        name = self.truth.key_name(self.truth.new_key(self.agency, "key"))
+        return seed(f"{self.agency} {name}")[:size]
+
+
 class OnNodes:
     """See `Agencies`."""
 
@@ -128,12 +170,38 @@ class OnNodes:
         self._install(name)
         self._net.start(name)
 
+    def start_owner(self, state: State) -> None:
+        self._install(LIAR)
+        node = self._net.start(LIAR, is_vouched=True).node
+        with patch.object(node.contents, "admit", return_value=False):  # the liar has kept no contents
+            node.own.sequencer.append_late_entries([earlier.entry for earlier in state.path], HOUR)
+        assert self.owners_log() is state
+        self._net.wait(PULL_S)
+        scopes = tuple(map(state.log.scope_opening, ("clerk", "teacher")))
+        assert self.post(Submission(entry=state.at(2).entry, scopes=scopes))
+
+    def owners_log(self) -> State:
+        self._record_own_logs()
+        return self._truth.state(LIAR, head_of(self._node(LIAR).own.sequencer.state))
+
+    def post(self, submission: Submission) -> bool:
+        body = format_submission(submission, self.owners_log().card.sealing_key)
+        request = Request(method="POST", path="/v1/entries", body=body)
+        return self._net.run(self._net.peers[LIAR].service.answer(request)).status == 200
+
     def _install(self, name: str) -> Agency:
+        """Make a new directory. Of an earlier one, only the operator's copy of the keys survives."""
         agency = self._net.agencies[name]
+        paths = (agency.directory / file for file in (NODE_KEY_FILE, REGISTRAR_KEY_FILE))
+        key_files = {path: path.read_bytes() for path in paths if path.exists()}
         shutil.rmtree(agency.directory, ignore_errors=True)
         _write_directory(
             agency, [peer for peer in self._net.agencies.values() if peer is not agency], INTERVALS
         )
+        registrar = {"registrar": seed(f"{name} registrar")}
+        keyfile.write_key_file(agency.directory / REGISTRAR_KEY_FILE, name, registrar, PASSPHRASE, bytes)
+        for path, content in key_files.items():
+            path.write_bytes(content)
         for roster, signatures in self._truth.world.versions[1:]:
             save_roster(agency.directory, roster.version, (roster.raw, signatures))
         return agency
@@ -237,23 +305,38 @@ class OnNodes:
     def voter_facts(self, name: str, agency: str) -> VoterFacts[StoredBranch]:
         return voter_facts(self._node(name).witnessing.cosignature_history, agency, HOUR)
 
-    def repair(self, name: str, changes: repair.EraChanges) -> None:
+    def try_next_opening(self, name: str, draft: Roster) -> None:
+        try_next_openings(self._node(name).config, draft, HOUR)
+
+    def rebuild(self, name: str) -> None:
         config = self._install(name).config()
         prepare_databases(config)
         with SqliteDatabase(config.log_database, SCHEMAS) as database:
             lease.store_stop_reason(database, "the disk was lost")  # as `node.admin.recovery.put_aside` does
-        keys = [changes.log_key, changes.card["witness_key"], *changes.card.get("system_keys", ())]
-        self._net.secrets.setdefault(name, []).extend(map(self._truth.key_name, keys))
-        node = self._net.start(name, next(self._truth.numbers)).node
+        self._net.start(name, next(self._truth.numbers))
         self._gossip_until(lambda: all(map(self._is_agreed, self._truth.world.logs)), PATIENT_S)
-        history = node.witnessing.cosignature_history
-        lost = repair.plan(history, node.own.newest_stored_era(), HOUR, changes).lost_revokes
-        changes = replace(changes, revokes=(*changes.revokes, *lost))
-        planned = repair.plan(history, node.own.newest_stored_era(), HOUR, changes)
-        root = key(self._truth.world.root_names[name])
-        save_era_opening(config.directory, repair.sign_draft(repair.format_draft(planned), root))
-        if not self._gossip_until(lambda: _log_key(node) == changes.log_key, PATIENT_S):
+
+    def repair(self, name: str, reason: str, revoke: Sequence[bytes]) -> RepairReport:
+        node = self._node(name)
+        config = node.config
+        decision = EraDecision(reason_code=reason, rotate=(), revoke=revoke)
+        if in_doubt := registrars_in_doubt(config, decision, NOW):
+            own = sorted(in_doubt.keys() - self._truth.false_keys)
+            decision = replace(decision, registrars=own, drops_other_registrars=True)
+        decision = complete_decision(config, decision, NOW)
+        with patch.object(keys, "os", _KnownChance(self._truth, name)):
+            plan = plan_era(config, decision, NOW)
+        root = keys.RootKey(path=Path("root.key"), signer=key(self._truth.world.root_names[name]))
+        opening = sign_opening(apply_era(plan, PASSPHRASE), root)
+        install_opening(config, opening, copies=CopyCheck(is_ignored=True, on_silence=lambda _: None))
+        if not self._gossip_until(lambda: _log_key(node) == plan.rotation.public["log"], PATIENT_S):
             raise Breach("5 healing: the node does not open the planned era", node.eras.opening_problem)
+        listed = report_theft(config, opening.bodies, None).grants
+        return RepairReport(
+            rejected=[entry.entry_id for entry in plan.era.plan.lists.rejected],
+            unclosed=plan.era.unclosed,
+            grants=[dated.placed for dated in listed],
+        )
 
     def dossier(self, name: str) -> Files:
         self._record_own_logs()
@@ -308,6 +391,7 @@ def on_nodes(truth: Truth) -> Iterator[OnNodes]:
     with (
         trees.scratch_folder() as base,
         patch.object(logging.getLogger("pledger"), "disabled", new=True),
+        patch.object(keyfile, "DEFAULT_COST", keyfile.COST_MIN),
         patch.object(failures, "note", note),
         closing(_HostileNet(Path(base), truth)) as net,
     ):

@@ -7,6 +7,7 @@ because it would notice a difference even where no law is broken.
 from __future__ import annotations
 
 import argparse
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -14,14 +15,15 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from tests.adversary.command import say
-from tests.mutants import copy_tree, mutated, parse_list
+from tests.mutants import Mutant, copy_tree, mutated, parse_list
 
 RULES = parse_list(Path(__file__).with_name("rules.txt").read_text())
 
 
-def first_breach(tree: Path, first: int, games: int) -> str:
-    """Play games with the code in ``tree``; return the first seed and the law that it breaks, or ""."""
-    options = ["--first", str(first), "--games", str(games), "--stop", "--one-verifier"]
+def first_breach(tree: Path, rule: Mutant, first: int, games: int) -> str:
+    """Play a rule's games on the code in ``tree``; return the first seed and its broken law, or ""."""
+    options = [word for line in rule.tests for word in line.split()[1:]]
+    options += ["--first", str(first), "--games", str(games), "--stop", "--one-verifier"]
     words = [sys.executable, "-m", "tests.adversary", *options]
     done = subprocess.run(words, cwd=tree, capture_output=True, text=True, check=False)
     if done.stderr:
@@ -43,11 +45,12 @@ def main(words: Sequence[str]) -> int:
     with TemporaryDirectory(prefix="rules-") as base:
         tree = Path(base) / "tree"
         copy_tree(tree)
-        if breach := first_breach(tree, options.first, options.games):
-            raise SystemExit(f"with every rule in place: {breach}")
         for rule in chosen:
             with mutated(tree, rule):
-                breach = first_breach(tree, options.first, options.games)
+                breach = first_breach(tree, rule, options.first, options.games)
+            seed = re.search(r"seed (\d+)", breach)
+            if seed and (unrelated := first_breach(tree, rule, int(seed[1]), 1)):
+                raise SystemExit(f"with every rule in place: {unrelated}")
             say(f"{rule.name:<24} {breach or f'NOT FOUND: {rule.check}'}")
             if not breach:
                 missed.append(rule.name)

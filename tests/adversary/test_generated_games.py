@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from contextlib import ExitStack
 
 import pytest
@@ -13,6 +15,7 @@ from ledger.forks.standing import Standing
 from tests.adversary.command import Table, main
 from tests.adversary.game import Game
 from tests.adversary.moves import CHOICES, EVENTS, LIES, REMEDIES, Move, draw_game, parameters_of
+from tests.adversary.options import parse_options
 from tests.adversary.rules import RULES
 from tests.mutants import ROOT
 
@@ -68,7 +71,14 @@ def test_no_order_of_moves_breaks_a_law(games: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("words", ["--games 25", "--games 2 --nodes"])
 def test_the_first_seeds_break_no_law(words: str) -> None:
-    assert main(words.split()) == 0
+    assert main(parse_options(words.split())) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("words", ["--games 8 --small cards lists", "--games 1 --nodes --small room listed"])
+def test_the_first_floods_break_no_law_under_small_bounds(words: str) -> None:
+    command = [sys.executable, "-m", "tests.adversary", "--draw", "floods", *words.split()]
+    subprocess.run(command, cwd=ROOT, check=True)
 
 
 def test_seeds_draw_every_move_and_every_argument() -> None:
@@ -83,7 +93,7 @@ def test_a_breach_is_printed_as_a_short_script(
 ) -> None:
     """Without the rule that an expulsion closes all forks, the liar spoils dossiers for ever."""
     monkeypatch.setattr(Standing, "is_gone", False)
-    assert main(["--games", "8", "--one-verifier"]) == 1
+    assert main(parse_options(["--games", "8", "--one-verifier"])) == 1
     printed = capsys.readouterr().out
     assert "5 healing: old keys cause log.forked" in printed
     assert printed.count("    game.") <= 5 * printed.count("BROKEN")

@@ -179,7 +179,7 @@ def test_an_honest_log_can_pin_the_same_card_again(game: Game) -> None:
 
 
 def test_a_repair_keeps_no_branch_for_being_long(game: Game) -> None:
-    game.found(size=3, has_root=False)
+    game.found(size=3, stolen="node")
     game.write(kind="adopt", pins="invented")
     game.write()
     for _ in range(BRANCHES_MAX + 1):
@@ -269,7 +269,7 @@ def test_a_broken_leaf_prevents_no_healing(game: Game, kind: str) -> None:
 
 
 def test_a_changing_file_does_not_discredit_an_honest_repair(game: Game) -> None:
-    game.found(size=2, has_root=False)
+    game.found(size=2, stolen="node")
     game.write(ask="")
     game.repair()
     game.hand_over(adds="nothing", changes=f"{LIAR}/1/tile/")
@@ -300,3 +300,63 @@ def test_an_era_that_a_vote_has_ended_has_no_late_entries(game: Game) -> None:
     game.heal(expels=False)
     game.hand_over()
     assert game.laws.last.faults == []
+
+
+def test_a_thief_who_posts_to_the_owners_node_keeps_no_right(game: Game) -> None:
+    game.found(size=2, stolen="root", owner_runs=True)
+    for kind in ("full card", "card", "add registrar", "grant friends", "drop registrar", "add registrar"):
+        game.post(kind=kind)
+    game.post(kind="grant friend")
+    game.post(kind="grant teacher", by="root")
+    game.record()
+    game.heal(expels=False)
+    assert game.laws.last.end.kept == game.truth.receipted[1].head
+    assert game.laws.last.end.kept.size == 13
+
+
+def test_the_keys_on_a_thiefs_certified_card_are_replaced(game: Game) -> None:
+    game.found(size=2, stolen="root", owner_runs=True)
+    game.record()
+    game.open(on=4)
+    for kind in ("system key", "sealing key", "node key", "witness key", "replace registrar"):
+        game.write(kind=kind)
+    assert is_certified(game)
+    game.heal(expels=False)
+
+
+def test_voters_cut_a_log_that_the_new_root_key_could_not_continue(game: Game) -> None:
+    game.found(size=2, stolen="root", owner_runs=True)
+    game.post(kind="revoke next root")
+    game.record()
+    game.heal(expels=False)
+    assert game.laws.last.end.kept == game.liar.states[4].head
+    assert game.truth.receipted[1].entry_id in game.laws.last.logged
+
+
+def test_a_thief_cannot_hide_a_receipted_entry_by_closing_its_branch(game: Game) -> None:
+    """His era closes the owner's branch, and moves nothing of it. The witness has never seen that branch."""
+    game.found(size=2, owner_runs=True)
+    game.record()
+    game.open(on=4, false_list="swallowed")
+    assert is_certified(game)
+    game.heal(expels=False)
+    assert game.truth.receipted[1].entry_id in game.laws.last.logged
+
+
+def test_a_second_vote_may_cut_off_the_era_in_which_the_owner_records(game: Game) -> None:
+    game.found(size=2, stolen="root", owner_runs=True)
+    game.heal(expels=False)
+    game.record()
+    game.steal()
+    game.propose(on=4)
+    game.vote(expels=False, may_cut=True)
+    game.heal(expels=False)
+    assert game.truth.receipted[1].entry_id in game.laws.last.logged
+
+
+def test_an_invented_pin_that_is_posted_to_the_owners_node_is_left_behind(game: Game) -> None:
+    game.found(size=3, stolen="node", owner_runs=True)
+    game.post(kind="adopt", pins="invented")
+    game.record()
+    game.repair()
+    assert game.laws.last.end.kept == game.liar.states[4].head

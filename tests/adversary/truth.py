@@ -12,21 +12,24 @@ from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from itertools import count, pairwise
 
+from ledger.crypto import sealing_public_key
 from ledger.entry import Entry
 from ledger.errors import Malformed
 from ledger.forks.branches import START
 from ledger.governance import quorum
 from ledger.governance.authorization import Authority, SignedCard
-from ledger.governance.events import Card
-from ledger.governance.roster import LogEnd, Roster
+from ledger.governance.events import Card, Grant
+from ledger.governance.roster import LogEnd, Roster, format_roster, parse_roster
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import extend, head_of, open_era, reconcile_of
 from ledger.origin import Head, Place, witness_key_name
+from ledger.records.private_entry import PrivateBodies
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.note import Note, parse_note
 from node.replicas.certification import with_lines
-from tests.support.memory_ledger import HOUR, Files, Log, World, key
+from pledger.protocol.submission import Submission
+from tests.support.memory_ledger import HOUR, Files, Log, World, key, record, seed
 from tests.support.merkle_trees import MemoryTree
 from tests.support.roster_versions import small_schema
 
@@ -245,6 +248,12 @@ class Truth:
         """The agencies that were restored, and have lost their cosignatures."""
         self.revoked: set[bytes] = set()
         """The keys that a registrar or a root key has revoked, on whatever branch."""
+        self.false_grants: set[Grant] = set()
+        """The grants that the liar has signed."""
+        self.false_keys: set[bytes] = set()
+        """The keys that the liar has made himself."""
+        self.receipted: list[State] = []
+        """The state after each entry of the honest teacher."""
         self.claimed_era = 0
         """The highest era in which the liar has signed a checkpoint without leaves."""
         self.numbers = count(2)
@@ -259,7 +268,35 @@ class Truth:
         """Return the public half of one of an agency's keys, and remember its name."""
         public = key(f"{agency} {name}").public_key
         self._key_names[public] = name
+        self._key_names[sealing_public_key(seed(f"{agency} {name}"))] = name
         return public
+
+    def new_key(self, agency: str, use: str) -> bytes:
+        return self.public_key(agency, f"{use}.{next(self.numbers)}")
+
+    def next_root_key(self) -> bytes:
+        """Return the root key that the liar's agency gets if the next roster version replaces its key."""
+        return self.public_key(LIAR, f"root.{len(self.rosters) + 1}")
+
+    def draft_new_root(self, end: LogEnd) -> Roster:
+        """Return the unsigned roster version that would replace the liar's root key."""
+        last = self.world.roster
+        raw = format_roster(
+            ledger="test",
+            version=last.version + 1,
+            prev=last.hash,
+            agencies={**last.agencies, LIAR: self.next_root_key()},
+            record_schema=SCHEMA,
+            recovery_key=last.recovery_key,
+            final_heads={LIAR: end},
+        )
+        return parse_roster(raw)
+
+    def new_notice(self, by: str) -> Submission:
+        """Return an entry of the liar's agency about a new pupil, with its contents."""
+        records = (record("notice", pseudonym=f"pupil {next(self.numbers)}"),)
+        bodies = PrivateBodies(padding_seed=seed("padding 0"), records=records)
+        return Submission(entry=self.world.logs[LIAR].private(records, by=by), private=bodies)
 
     def key_name(self, public: bytes) -> str:
         return self._key_names[public]
@@ -268,7 +305,7 @@ class Truth:
         """Return the empty log of an agency that the newest roster has admitted."""
         log = self.world.logs[agency]
         log.url = f"http://127.0.0.1:{port_of(agency)}"
-        for name in ("root", "log", "witness", "system", "registrar"):
+        for name in ("root", "log", "witness", "node", "system", "sealing", "registrar"):
             self.public_key(agency, name)
         return self._states.setdefault((agency, START), State(log))
 
