@@ -25,6 +25,7 @@ class Confirmed:
     """The keys and addresses that an agency knows to be its own."""
 
     urls: tuple[str, ...]
+    log_keys: Collection[bytes] = ()
     system_keys: Collection[bytes] = ()
     own_registrars: Collection[bytes] = ()
     """The registrar keys that the agency's folder knows. Each counts only until a card first removes it,
@@ -41,6 +42,11 @@ def is_root_new(kept: Authority, root_key: bytes) -> bool:
 def registrars_of(authority: Authority) -> set[bytes]:
     """Return the registrar keys on all cards of a log."""
     return {key for placed in authority.cards for key in placed.card.registrar_keys}
+
+
+def foreign_eras(kept: Authority, confirmed: Confirmed) -> set[int]:
+    """Return the eras of a kept log that the owner may not have opened, because it lacks their log keys."""
+    return {placed.place.era for placed in kept.cards if placed.card.log_key not in confirmed.log_keys}
 
 
 class Inheritance:
