@@ -18,7 +18,7 @@ from ledger.forks.new_root import Confirmed, registrars_of
 from ledger.forks.reasons import ROOT_CHANGED
 from ledger.forks.repair import OpeningPlan, choose_closes
 from ledger.governance.events import CARDS_MAX
-from ledger.governance.roster import Roster
+from ledger.governance.roster import LogEnd, Roster
 from ledger.origin import Head, Origin
 from node.directory.config import Config
 from node.directory.rosters import load_rosters
@@ -101,7 +101,8 @@ class _Trial:
             raise Conflict(
                 "it has used {used} of its {most} cards", used=len(start.authority.cards), most=CARDS_MAX
             )
-        draft = replace(self._history.rosters()[-1], final_heads={})  # or it would allow only its own end
+        ends = {self._origin.agency: LogEnd(head=end, next_era=self._origin.era)}
+        draft = replace(self._history.rosters()[-1], final_heads=ends)  # or it would allow only its own end
         rosters = {**start.authority.rosters, draft.hash: draft}
         start = replace(start, authority=replace(start.authority, rosters=rosters))
         changes = repair.EraChanges(

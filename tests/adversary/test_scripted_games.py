@@ -360,3 +360,13 @@ def test_an_invented_pin_that_is_posted_to_the_owners_node_is_left_behind(game: 
     game.record()
     game.repair()
     assert game.laws.last.end.kept == game.liar.states[4].head
+
+
+def test_a_second_vote_may_end_the_log_before_the_first(game: Game) -> None:
+    game.found(size=2)
+    game.open()
+    game.vote(expels=False)
+    game.propose(on=4)
+    game.vote(expels=False, may_cut=True)
+    game.heal()
+    assert game.laws.last.end.kept == game.liar.states[4].head
