@@ -17,6 +17,7 @@ from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_left, load_rosters
 from node.own_log.keyring import needed_keys
+from node.service.agency_files import keys_on_cards
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import is_file, make_folder
@@ -146,7 +147,7 @@ class Rotation:
 
 
 def plan_rotation(
-    directory: Path, in_force: Card | None, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
+    config: Config, in_force: Card | None, uses: Collection[str], number: int, stolen: Collection[bytes] = ()
 ) -> Rotation:
     """Make new keys for ``uses``, for the card with this ``number``. Changes no file.
 
@@ -155,7 +156,8 @@ def plan_rotation(
     """
     made: dict[str, bytes] = {}
     changes: list[KeyFileChange] = []
-    suffix = f".{number}"
+    directory = config.directory
+    suffix = f".{_unused_number(config, number)}"
     uses_by_file = {NODE_KEY_FILE: set(uses) - {REGISTRAR}, REGISTRAR_KEY_FILE: set(uses) & {REGISTRAR}}
     for file, wanted in uses_by_file.items():
         path = directory / file
@@ -169,6 +171,19 @@ def plan_rotation(
         public = {**stored, **{name: public_key_of(name, seed) for name, seed in added.items()}}
         made |= {use: public[name] for use, name in names.items()}
     return Rotation(public=made, changes=changes)
+
+
+def _unused_number(config: Config, number: int) -> int:
+    """Return the first number from ``number`` on whose stored secrets have never been on a card.
+
+    The numbers of cards go back when a vote or a repair drops cards.
+    """
+    used = keys_on_cards(config)
+    files = (stored_keys(config.directory / file) for file in (NODE_KEY_FILE, REGISTRAR_KEY_FILE))
+    taken = {name.rpartition(".")[2] for stored in files for name, key in stored.items() if key in used}
+    while str(number) in taken:
+        number += 1
+    return number
 
 
 def _secret_name(use: str, suffix: str, taken: Collection[str]) -> str:

@@ -370,3 +370,15 @@ def test_a_second_vote_may_end_the_log_before_the_first(game: Game) -> None:
     game.vote(expels=False, may_cut=True)
     game.heal()
     assert game.laws.last.end.kept == game.liar.states[4].head
+
+
+def test_a_log_can_be_repaired_again_after_a_vote_has_cut_off_cards(game: Game) -> None:
+    """New secrets are named after the highest number of a card, which is still the thief's."""
+    game.found(size=2, stolen="root", owner_runs=True)
+    game.draft()
+    game.post(kind="card")
+    game.vote(expels=False, may_cut=True)
+    game.repair()
+    game.agencies.repair(LIAR, "key_lost", ())
+    game.heal()
+    assert game.laws.last.end.era == 3
