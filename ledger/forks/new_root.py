@@ -44,6 +44,11 @@ def registrars_of(authority: Authority) -> set[bytes]:
     return {key for placed in authority.cards for key in placed.card.registrar_keys}
 
 
+def foreign_eras(kept: Authority, confirmed: Confirmed) -> set[int]:
+    """Return the eras of a kept log that the owner may not have opened, because it lacks their log keys."""
+    return {placed.place.era for placed in kept.cards if placed.card.log_key not in confirmed.log_keys}
+
+
 class Inheritance:
     """Divides the rights in a kept log into those that the owner has confirmed, and the rest."""
 
