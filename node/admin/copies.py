@@ -16,7 +16,7 @@ from ledger.errors import LedgerError
 from node.directory.config import Config
 from node.directory.running import running_process
 from node.own_log.copies import check_no_copy
-from node.service.agency_files import card_in_force
+from node.service.agency_files import card_in_force, has_new_root_key
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_json
@@ -75,5 +75,6 @@ def own_status(config: Config) -> Mapping[str, Any] | None:
 def _addresses(config: Config) -> list[str]:
     urls = [config.local_url, config.url]
     with suppress(LedgerError):  # without database and opening, only the settings name an address
-        urls += card_in_force(config).card.urls
+        if not has_new_root_key(config):  # or the card may lead to a thief's node
+            urls += card_in_force(config).card.urls
     return urls

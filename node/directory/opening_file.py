@@ -11,6 +11,7 @@ from ledger.entry import Entry, entry_of
 from ledger.errors import Conflict, Malformed, StoreError
 from ledger.governance.events import card_in
 from ledger.origin import Origin, parse_origin
+from node.directory.own_cards import note_own_cards
 from pledger.base.files import PUBLIC_MODE, disk_errors, is_file, read_file, replace_file
 from pledger.protocol.entries import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 
@@ -113,7 +114,7 @@ def save_era_opening(
 
     On return the file is safe on disk.
     """
-    card_in(entry.bodies)
+    note_own_cards(directory, [card_in(entry.bodies)])
     if ignores_copy:
         replace_file(directory / OVERRIDE_FILE, entry.header.entry_id.hex().encode())
     replace_file(directory / ERA_FILE, format_repair(SignedRepair(entry, revocations)))

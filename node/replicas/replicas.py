@@ -55,6 +55,7 @@ class Replicas:
         self._open_replicas()
         self.forks.load()
         self._stop_if_forked(own.origin)
+        self._stop_if_forked(own.newest_stored_era())
 
         first = witness_key_name(self._config.ledger, self._config.agency)
         self.published = PublishedFiles(
@@ -296,7 +297,10 @@ class Replicas:
             cause = Cause.FORKED if self.forks.is_forked(self._own.origin) else Cause.RESTORED
             self._own.stop(cause, self.forks.reason_to_stop(self._own.origin))
         elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_void(origin):
-            reason = f"a later era of this log exists ({origin}): this database was restored or rebuilt"
+            reason = (
+                f"a later era of this log exists ({origin}): this database was restored or rebuilt, or the "
+                "root key was stolen"
+            )
             self._own.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:

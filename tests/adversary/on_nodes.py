@@ -312,7 +312,7 @@ class OnNodes:
         config = self._install(name).config()
         prepare_databases(config)
         with SqliteDatabase(config.log_database, SCHEMAS) as database:
-            lease.store_stop_reason(database, "the disk was lost")  # as `node.admin.recovery.put_aside` does
+            lease.store_stop_reason(database, "the disk was lost")  # as `recovery.copy_public_logs` does
         self._net.start(name, next(self._truth.numbers))
         self._gossip_until(lambda: all(map(self._is_agreed, self._truth.world.logs)), PATIENT_S)
 

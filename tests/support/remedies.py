@@ -93,7 +93,9 @@ def ending(
 
     def is_printed() -> bool:
         for finding in examine()["findings"]:
-            if re.fullmatch(wording, finding["do"]) and (remedy == finding["state"] or remedy not in STATES):
+            if re.fullmatch(wording, finding["do"], re.DOTALL) and (
+                remedy == finding["state"] or remedy not in STATES
+            ):
                 found.append(finding)
         return bool(found)
 

@@ -13,6 +13,7 @@ With the root key at hand, ``agency card --root-key`` does all three.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -34,14 +35,16 @@ from cli.terminal.options import (
     LOG_PLACE,
     NODE_PASSPHRASE_OPTION,
     OUTPUT_FILE,
+    as_folder_owner,
     command,
     directory_option,
     group,
     node_passphrase_option,
     now,
     root_passphrase_option,
+    yes_option,
 )
-from cli.terminal.prompts import ask_new_passphrase, take_passphrase
+from cli.terminal.prompts import ask_new_passphrase, check_wanted, take_passphrase
 from ledger.origin import Place
 from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
 from node.admin.cards import (
@@ -52,14 +55,18 @@ from node.admin.cards import (
     post_entry,
     sign_card,
 )
+from node.admin.foreign_cards import find_foreign_cards
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
 from node.directory.config import load_config
+from node.directory.own_cards import note_own_cards
+from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
     read_passphrase,
 )
 from pledger.errors import Usage
+from pledger.i18n import say
 
 
 @command(
@@ -246,12 +253,34 @@ def card(
     )
 
 
+@command("confirm", "pledger agency confirm")
+@directory_option
+@yes_option
+@as_folder_owner
+def confirm(*, directory: Path, yes: bool) -> None:
+    """Confirm that the cards which the doctor does not know are yours, and not a thief's."""
+    foreign = find_foreign_cards(load_config(directory))
+    if foreign is None:
+        output.show({"confirmed": []}, "this folder knows all of the agency's cards")
+        return
+    cards = [placed.card for placed in foreign.cards]
+    table = records_table(load_rosters(foreign.config)[0][0].hash, cards)
+    output.remark_parts(replace(table, title=say("The root key has signed:")))
+    check_wanted("Did your agency sign all of these cards?", yes=yes)
+    note_own_cards(directory, cards)
+    output.show(
+        {"confirmed": [confirmed.number for confirmed in cards]},
+        f"confirmed; next: pledger node doctor --dir {NodeCommands(directory).folder}",
+    )
+
+
 COMMANDS = [
     group(
         "agency",
         "Create an agency, change its keys and addresses, and sign and post drafts.",
         new,
         card,
+        confirm,
         passphrase,
     )
 ]

@@ -223,6 +223,10 @@ def _post_line(
         post += [f"{name}.sig" for name in roster.agencies if name != voter]
         post += ["--root-key", str(root_key_file)] if root_key_file else []
         return f"  next, with all signatures: {as_typed(post)}{dir_words(directory)}"
+    unaffected = [name for name in roster.agencies if name not in roster.final_heads]
+    if voter == RECOVERY and unaffected and roster.final_heads.keys() & roster.agencies.keys():
+        # The others may be polling a thief's node, and would never see a vote at the owner's.
+        return f"  next, at the node of {unaffected[0]}: {as_typed(post)} --dir AGENCY"
     if voter == RECOVERY or not is_begun(load_config(directory).log_database):
         return f"  next, at an agency's node: {as_typed(post)} --dir AGENCY"
     return f"  next: {as_typed(post)}{dir_words(directory)}"

@@ -132,7 +132,13 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
             "The root key is on this server too ({path}), so the thief can undo this repair. Replace it now:",
             path,
         )
-    words = [config.agency, "--agency-title", report.title]
+    yield from new_root_key_steps(config, report.title, parse_origin(report.card.origin).era)
+
+
+def new_root_key_steps(config: Config, title: str, last_era: int) -> Iterator[str]:
+    """Yield the steps that replace a stolen root key. ``last_era`` is the last era of the agency's own."""
+    folder = NodeCommands(config.directory).folder
+    words = [config.agency, "--agency-title", title]
     words += ["--ledger-name", config.ledger, "--url", config.url]
     yield say("  1. On another computer: pledger agency new {options} --dir new-root", as_typed(words))
     yield say(
@@ -140,7 +146,10 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
         "pledger roster draft --next new-root/agency.json "
         "--last-era {agency}={era} --dir {dir} -o roster.json",
         agency=config.agency,
-        era=parse_origin(report.card.origin).era,
+        era=last_era,
         dir=folder,
     )
-    yield say("  3. Then: pledger repair --dir {dir} --root-key new-root/keys/root.key", folder)
+    yield say(
+        "  3. Once that roster is in force: pledger repair --dir {dir} --root-key new-root/keys/root.key",
+        folder,
+    )
