@@ -6,6 +6,7 @@ import os
 import shutil
 from contextlib import suppress
 
+from tests.drill import root_thief
 from tests.drill.operators import Interrupted, Operators
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.drill.server import Server
@@ -169,11 +170,40 @@ class Drill:
         assert region.admit(region.thieves[-1], region.loot[-1]) and region.record(region.thieves[-1])
         self.operators.intend("repair --reason key_stolen", insists=True)
 
+    def thiefs_card(self) -> None:
+        self._need_health()
+        root_thief.post_card(self.region)
+
+    def thiefs_card_and_stop(self) -> None:
+        self.thiefs_card()
+        self.district.systemctl("stop")
+
+    def thiefs_era(self) -> None:
+        self._need_health()
+        root_thief.open_era(self.region)
+        self._tempt_clerks()
+
+    def thiefs_era_and_stop(self) -> None:
+        """The node has seen the thief's era, and is down during the vote."""
+        self.thiefs_era()
+        self.district.systemctl("stop")
+        self._tempt_clerks()
+
+    def stop_and_thiefs_era(self) -> None:
+        self._need_health()
+        self.district.systemctl("stop")
+        self.thiefs_era()
+
     def killed_command(self, operations: int) -> None:
         self.district.light_fuse("command", operations)
 
     def killed_node(self, operations: int) -> None:
         self.district.light_fuse("node", operations)
+
+    def _tempt_clerks(self) -> None:
+        """Let the clerks' computers look for the node, while a thief's node lacks their records."""
+        for clerk in self.region.clerks:
+            self.region.clerk_types(clerk, "outbox", "send")
 
     def _need_health(self) -> None:
         if self.unmended:

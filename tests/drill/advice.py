@@ -23,12 +23,16 @@ _IN_WORDS = re.compile(
     r"|restarts its node|[Mm]ake a backup(?!, because)|its cosign_first line"
     r"|again with the newest good backup|put this line at the top|archive = true|renewing its certificate"
     r"|confirm the list of slips|write its address into|[Pp]ut (?:that|their) passphrase into"
-    r"|Give your public key to the registrar"
+    r"|Give your public key to the registrar|again without the root key|add --cut-off"
 )
-_LOOKS = re.compile(r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help")
-"""Commands that change nothing. The operator runs the doctor again anyway."""
+_LOOKS = re.compile(
+    r"pledger (?:node doctor|office|outbox list|staff list|show|log|status)\b|.*--help|pledger roster draft$"
+)
+"""Commands that change nothing, or are only named. The operator runs the doctor again anyway."""
+_STEP = re.compile(r"\n  \d\. ")
+"""Begins a numbered step, which continues the sentence above, under the same condition."""
 _NOT_DRILLED = re.compile(r"(?m)^.*(?:TweetNaCl.*|not compared: .*|The root key is not in.*(?:\n  \d\. .*)*)")
-"""Lines that name commands for other cases. The drill needs no npm, and its root keys are never stolen."""
+"""Lines that name commands for other cases. The drill needs no npm, and no root key lies on a server."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,7 +71,8 @@ class Advice:
 
 
 def read_screen(text: str) -> list[Advice]:
-    found = re.findall(r"(?m)^(?:- (.*)\n)? *(.+)", _NOT_DRILLED.sub("", text))
+    text = _STEP.sub("; ", _NOT_DRILLED.sub("", text))
+    found = re.findall(r"(?m)^(?:- (.*)\n)? *(.+)", text)
     return [Advice(line, problem) for problem, line in found]
 
 
@@ -98,7 +103,7 @@ def _command_at(text: str) -> str:
             command = command.commands[word]
         elif word.startswith("-"):
             size += _takes_value(command, word)
-        elif not _ARGUMENT.fullmatch(word):
+        elif not _ARGUMENT.fullmatch(word) and words[size - 1] != "new":  # or it names the agency
             break
         size += 1
     return "" if command is pledger else " ".join(words[:size])

@@ -1,8 +1,8 @@
 """The agencies' operators and the clerks, who do what is printed and nothing else.
 
-They are not told which accident has happened. They know only what a person would: that there was a theft, who
-works here, that a partner is gone for good, the agencies' present addresses, which copy is to stay, that a
-snapshot was put back, and their passphrases.
+They are not told which accident has happened. They know only what a person would: that the server was stolen,
+what they have signed, who works here, that a partner is gone for good, the agencies' present addresses, which
+copy is to stay, that a snapshot was put back, and their passphrases.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
-from pledger.base.keyfile import RECOVERY, read_public_keys
+from pledger.base.keyfile import RECOVERY, ROOT, read_public_keys
 from tests.drill.advice import Advice, Instruction, read_screen
 from tests.drill.program import NEW_PASSPHRASE
 from tests.drill.region import INTERVAL_S, Region
@@ -36,12 +36,13 @@ AFTER_THEFT = re.compile("--suspect-from|agency passphrase")
 ALWAYS = (
     "the folder is lost|address no longer works|older backup was restored|if it does|if they all match"
     "|has granted your key again|once you have rights|if nothing changes|to apply it|to invalidate them"
-    "|to send|to end this alarm"
+    "|if they stay silent|roster is in force|to send|to end this alarm"
 )
 """Conditions that hold whenever the drill meets them."""
 NEVER = (
     "abandon the vote|to stay|for a |to delete|something else|must stay off|leaves willingly|to list all"
     "|to restore a lost|to bring back|you have none elsewhere|^or |^after fixing|^ask the registrar"
+    "|to publish more"
 )
 """Conditions that never hold, and short hints for which a later line or the doctor has the whole advice."""
 FOR_STAFF = re.compile(r"pledger (?:outbox|join) (?!--recovery)")
@@ -66,6 +67,8 @@ class Operators:
     """For each piece of advice: how many different pieces had been followed when it was last done."""
     _findings: dict[Server, list[Advice]] = field(default_factory=dict)
     _kills: int = 0
+    _voters: str = ""
+    """Who may sign, as the last draft has printed it."""
 
     def intend(self, words: str, *, insists: bool) -> None:
         self.intentions[f"pledger {words}"] = insists
@@ -199,6 +202,9 @@ class Operators:
             "being restored too": lambda: not any(other.is_running for other in region.servers),
             "passphrase was changed": lambda: region.loot,
             "were stolen": lambda: region.loot,
+            "none of you signed": lambda: self._is_robbed(server),
+            "are yours|is yours but": lambda: server in region.servers and not self._is_robbed(server),
+            "now runs elsewhere": lambda: server not in region.servers,
             "nobody should use the key": lambda: self._unwanted_keys(advice),
             "this is the newest copy": lambda: server in region.servers,
             "an agency is gone for good": lambda: self._gone(server),
@@ -211,6 +217,9 @@ class Operators:
             if re.search(pattern, condition):
                 return bool(answer())
         raise AssertionError(f"the operator cannot decide: {condition}")
+
+    def _is_robbed(self, server: Server) -> bool:
+        return server is self.region.district and self.region.is_root_key_stolen
 
     def _gone(self, server: Server) -> list[str]:
         newest = max((server.directory / "roster").glob("*.json"))
@@ -239,18 +248,37 @@ class Operators:
             self._count("pledger staff grant")
             self.region.admit(reader, server)
             return
+        if "once that roster is in force" in instruction.conditions:
+            self._wait_for_new_root_key()
         for place in self._places(server, instruction, advice):
             if instruction.words:
                 self._do_in_words(place, instruction.words, advice)
             else:
                 self.type(place, [self._filled(command, place, advice) for command in instruction.commands])
 
+    def _wait_for_new_root_key(self) -> None:
+        """Wait for the votes to spread, and from then on use the new root key."""
+        region = self.region
+        path = region.folder / "new-root" / "keys" / "root.key"
+        for _ in range(PATIENCE_S if path.exists() else 0):
+            key = read_public_keys(path).keys[ROOT].hex()
+            rosters = (
+                roster for server in region.servers for roster in server.directory.glob("roster/*.json")
+            )
+            if any(key in roster.read_text() for roster in rosters):
+                region.district.root_key = path
+                self._settle()
+                return
+            region.pause(1)
+
     def _places(self, server: Server, instruction: Instruction, advice: Advice) -> list[Server]:
         """Return the machines of those whom an instruction addresses."""
         if "operators of these agencies" in instruction.lead_in:
             return [other for other in self.region.servers if other.agency in advice.problem]
+        if named := re.search(r"at the node of (\w+):", instruction.lead_in):
+            return [other for other in self.region.servers if other.agency == named[1]]
         if "each signer" in instruction.lead_in:
-            return self.region.members
+            return [member for member in self.region.members if f"/{member.agency}" in self._voters]
         if "holder of the recovery key" in instruction.lead_in:
             return self.region.members[:1]
         if "keep the other copy" in instruction.lead_in:
@@ -288,6 +316,10 @@ class Operators:
     def _do_in_words(self, server: Server, words: str, advice: Advice) -> None:
         if verb := re.match("restart|start", words):
             self.type(server, [f"systemctl {verb[0]} pledger@{server.agency}"])
+        elif "--cut-off" in words:
+            self.type(server, [f"{self._last('pledger agency')} --cut-off"])
+        elif "without the root key" in words:
+            self.type(server, [self._last("pledger node restore")], gives_root_key=False)
         elif "newest good backup" in words:
             good = advice.text.split()[-1]
             self.type(server, [re.sub(r"\S+\.backup", good, self._last("pledger node restore"))])
@@ -320,19 +352,23 @@ class Operators:
             self.decisions.add("which agency cosigns first")
             server.configure(cosign_first=re.findall(r'cosign_first = \["(.*?)"', advice.problem))
 
-    def type(self, server: Server, commands: Sequence[str]) -> str:
+    def type(self, server: Server, commands: Sequence[str], *, gives_root_key: bool = True) -> str:
         """Type commands until one fails, and follow what they print; return that text."""
         printed = ""
         for command in commands:
             self._count(command)
             if AFTER_THEFT.search(command):
                 self.intentions[command] = True
+            server.gives_root_key = gives_root_key
             screen = server.type(command)
+            server.gives_root_key = True
             if screen.code == KILLED:
                 return ""
             printed += screen.text
             if screen.code:
                 break
+        if voters := re.search("signatures needed: .*", printed):
+            self._voters = voters[0]
         for advice in read_screen(printed):
             if screen.code or not advice.text.endswith(tuple(commands)):
                 self.follow(server, advice)

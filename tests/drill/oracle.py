@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+from node.directory.config import load_config
+from node.service.agency_files import AgencyFiles, card_in_force
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.support.clerks import Clerk
 
@@ -17,6 +19,7 @@ def check_end(region: Region) -> None:
     _check_clerks_record(region)
     check_readable(region)
     region.wait_for_rest()
+    _check_nothing_reached_thieves(region)
     _check_dossier(region)
 
 
@@ -26,15 +29,28 @@ def _check_one_writer(region: Region) -> None:
 
 
 def _check_thieves_shut_out(region: Region) -> None:
-    for loot in region.loot:
+    for loot in (*region.loot, *region.hideouts):
         region.thieves.append(region.new_computer("thief"))
         assert not region.admit(region.thieves[-1], loot), "the thief admits himself"
     for thief in region.thieves:
         send_to(thief, region.district.web.url)
         assert not region.record(thief), "the thief records"
         assert region.clerk_types(thief, "portfolio", PUPILS[0]).code, "the thief reads"
-    if region.loot and not region.has_left:
+    if region.thieves and not region.has_left:
         assert region.hire() in region.clerks, "the registrar cannot admit anybody"
+
+
+def _check_nothing_reached_thieves(region: Region) -> None:
+    """A thief's node is on no card, and has none of the clerks' records."""
+    urls = card_in_force(load_config(region.district.directory)).card.urls
+    signed = {entry.entry_id for clerk in region.clerks for entry in clerk.entries()}
+    for hideout in region.hideouts:
+        if hideout.web is region.district.web:  # he has run no node
+            continue
+        assert hideout.web.url not in urls, "the card leads to the thief"
+        with AgencyFiles(load_config(hideout.directory)) as files:
+            held = {entry_id for (entry_id,) in files.log.rows("SELECT entry_id FROM body_entry")}
+        assert not held & signed, "the thief has a clerk's records"
 
 
 def _check_clerks_record(region: Region) -> None:

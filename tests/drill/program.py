@@ -19,8 +19,10 @@ from click.testing import CliRunner
 
 from cli import main
 from cli.terminal import output
+from tests.support.memory_ledger import key
 
 NEW_PASSPHRASE = "the thief does not know this one"
+THIEFS_REGISTRAR = "the registrar of a thief"
 
 
 @dataclass(frozen=True)
@@ -37,7 +39,7 @@ class Program:
 
     words: Sequence[str]
     environment: Mapping[str, str]
-    root_key: Path
+    root_key: Path | None
     fuse: Path
     """While this file exists, it says after how many more file operations a child is killed."""
 
@@ -81,8 +83,10 @@ class Program:
             yield
 
     def _answer(self, question: str, *_: object, hide_input: bool = False, **__: object) -> str:
-        """Agree to everything, and give the root key or a new passphrase when asked."""
-        answer = "y" if question.endswith("]") else str(self.root_key)
+        """Agree to all but a thief's registrar, and give the root key or a new passphrase when asked."""
+        answer = "y" if question.endswith("]") else str(self.root_key or "")
+        if key(THIEFS_REGISTRAR).public_key.hex() in question:
+            answer = "n"
         if hide_input:
             answer = NEW_PASSPHRASE
         click.echo(f"{question}: {answer}", err=True)

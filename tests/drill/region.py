@@ -69,6 +69,8 @@ class Region(ExitStack):
         """The orphans in a good backup."""
         self.loot = list[Server]()
         """The thieves' copies of the district's server."""
+        self.hideouts = list[Server]()
+        """The machines of the root key's thieves."""
         self.thieves = list[Clerk]()
         self.has_left = False
         self.was_rolled_back = False
@@ -86,6 +88,10 @@ class Region(ExitStack):
     @property
     def members(self) -> list[Server]:
         return self.servers[1:] if self.has_left else self.servers
+
+    @property
+    def is_root_key_stolen(self) -> bool:
+        return any(hideout.root_key == self.district.root_key for hideout in self.hideouts)
 
     def note(self, text: str) -> None:
         for line in text.replace(str(self.folder), "").splitlines():

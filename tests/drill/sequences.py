@@ -25,11 +25,14 @@ SIGNINGS = (
     "address_in_settings",
     "all_addresses",
 )
+THIEFS_ERAS = ("thiefs_era", "thiefs_era_and_stop", "stop_and_thiefs_era")
+ROOT_THEFTS = ("thiefs_card", "thiefs_card_and_stop", *THIEFS_ERAS)
 KILLS = ("killed_command", "killed_node")
 OF_PARTNERS = ("partner_vanishes", "agency_leaves", "partners_dead_disk")
 ACCIDENTS = (
     *RESTORES,
     *SIGNINGS,
+    *ROOT_THEFTS,
     *KILLS,
     *OF_PARTNERS,
     "lost_answer",
@@ -55,7 +58,9 @@ def draw_sequence(seed: int) -> str:
             operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
             steps.append(f"{accident}:{random.randrange(operations)}")
         else:
-            if accidents:
+            if set(accidents) & set(ROOT_THEFTS):
+                steps.append("remedy")
+            elif accidents:
                 steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
             steps += [*random.sample(WORK, random.randint(0, 2)), accident]
         accidents.append(accident)
@@ -69,9 +74,17 @@ def _possible(agencies: int, before: Sequence[str]) -> list[str]:
         impossible.update(OF_PARTNERS)
     if "agency_leaves" in before:
         impossible.update(("stolen_folder", "lost_laptop", "new_address"))  # these write into the log
+    if agencies == 1:  # nobody would hear of the era
+        impossible.update(THIEFS_ERAS)
+    if set(before) & {*ROOT_THEFTS, "agency_leaves", "partner_vanishes"}:
+        impossible.update(ROOT_THEFTS)
+    if agencies == 1 and set(before) & set(ROOT_THEFTS):  # only the lost folder would have the vote
+        impossible.update((*RESTORES, *(name for name in SIGNINGS if "snapshot" in name)))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
     if before and before[-1] in (*RESTORES, *SIGNINGS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
+    elif before and before[-1] in ROOT_THEFTS:
+        possible += 2 * ["killed_node"]
     return possible
 
 

@@ -43,6 +43,8 @@ class Server:
     note: Callable[[str], None]
     """Adds lines to the transcript."""
     has_fresh_processes: bool
+    gives_root_key: bool = True
+    """Whether the operator names the root key when a command asks for it."""
     is_enabled: bool = True
     kills: int = 0
     _node: BaseProcess | None = None
@@ -165,7 +167,7 @@ class Server:
         return Program(
             words=list(map(str, words)),
             environment={"PLEDGER_DIR": str(self.directory)},  # "If a command names no folder, add yours"
-            root_key=self.root_key,
+            root_key=self.root_key if self.gives_root_key else None,
             fuse=self.root / f"{role}.fuse",
         )
 

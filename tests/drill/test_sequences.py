@@ -42,6 +42,12 @@ def test_three_commands_are_enough(sequence: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("sequence", ["2 thiefs_card", "3 thiefs_era_and_stop"])
+def test_the_advice_shuts_out_the_thief_of_a_root_key(sequence: str) -> None:
+    mended(sequence)
+
+
+@pytest.mark.slow
 def test_a_snapshot_loses_nothing_that_a_newer_backup_has() -> None:
     mended("1 lost_laptop backup snapshot_put_back_and_boot")
 
@@ -93,6 +99,9 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
         "2 partner_vanishes dead_disk",
         "2 agency_leaves lost_databases address_in_settings",
         "3 lost_laptop dead_disk partner_vanishes",
+        "1 thiefs_card_and_stop",
+        "2 stop_and_thiefs_era",
+        "3 thiefs_era reboot",
     ],
 )
 def test_the_advice_leads_back_to_work(sequence: str) -> None:
