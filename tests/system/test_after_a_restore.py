@@ -247,7 +247,7 @@ def add_proof(node: Node, proof: ErasureProof, *, days: int, since: int) -> None
     The loss is ``days`` days ahead, and covers all that happened from ``since`` days ahead.
     """
     day = day_number(today())
-    loss = Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
+    loss = Loss(id=bytes(32), reason="restore", day=day + days, since=day + since, place=Place(2, 0))
     with patch.object(Losses, "all", return_value=[loss]):
         node.stores.losses.note_school("school-1", 0)
         RepeatedErasures(access=node.records.requests.access).add_proof(proof)

@@ -51,4 +51,4 @@ def _note_lost_requests(stores: Stores, state: ChainState, key_rows: Sequence[in
     for lost in filter(None, (key_rows, stores.journal.lost_keys())):
         name = sha256(codec.encode(["lost keys", [str(number) for number in lost]])).digest()
         place = Place(state.origin.era, state.size)
-        stores.losses.note(Loss(id=name, day=state.hour // 24, since=0, place=place))
+        stores.losses.note(Loss(id=name, reason="keys", day=state.hour // 24, since=0, place=place))

@@ -292,7 +292,9 @@ def test_a_reader_follows_the_node_into_a_new_era(pair: Pair) -> None:
 
 def test_a_loss_without_a_new_era_pauses_links_at_once(pair: Pair) -> None:
     link = show(pair.school, pair.parent)
-    pair.school.node.stores.losses.note(Loss(id=bytes(32), day=DAY, since=0, place=Place(1, 5)))
+    pair.school.node.stores.losses.note(
+        Loss(id=bytes(32), reason="restore", day=DAY, since=0, place=Place(1, 5))
+    )
     assert pair.ask()["waits"] and pair.ask("shown", link) == PASSED_ON
 
 

@@ -294,7 +294,7 @@ def test_the_desk_opens_again_after_the_node_is_restored(desk: Desk, nodes: Node
     propose_with(desk.mother)
     with stopped_node(desk.clerk.agency, nodes) as node:
         place = Place(1, node.own.sequencer.state.size)
-        node.stores.losses.note(Loss(id=bytes(32), day=0, since=0, place=place))
+        node.stores.losses.note(Loss(id=bytes(32), reason="restore", day=0, since=0, place=place))
     nodes.serve(desk.clerk.agency)
     for _ in range(2):
         with at_work(desk.clerk) as session:

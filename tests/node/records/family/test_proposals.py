@@ -193,7 +193,9 @@ def test_a_muted_slip_is_declined_until_the_desk_takes_it_again(desk: Staff, par
 
 def restore(office: OfficeStaff) -> None:
     node, loss = office.school.node, seed("loss")
-    node.stores.losses.note(Loss(id=loss, day=DAY, since=0, place=Place(1, node.own.sequencer.state.size)))
+    node.stores.losses.note(
+        Loss(id=loss, reason="restore", day=DAY, since=0, place=Place(1, node.own.sequencer.state.size))
+    )
     answered(office.clerk.ask("resent", loss=loss))
 
 

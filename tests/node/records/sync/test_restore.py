@@ -64,7 +64,9 @@ class Story:
         """Return to the backup, and note the loss as a new era does."""
         self._copy("backup", "district")
         place = Place(1, self.school.node.own.sequencer.state.size)
-        loss = Loss(id=os.urandom(32), day=DAY + day, since=DAY + self.backup_day, place=place)
+        loss = Loss(
+            id=os.urandom(32), reason="restore", day=DAY + day, since=DAY + self.backup_day, place=place
+        )
         self.school.node.stores.losses.note(loss)
         self.go_to(day)
 
