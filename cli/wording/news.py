@@ -9,6 +9,7 @@ from ledger.records.erasure import DAYS_HIDDEN
 from ledger.sentence import Sentence, placeholders
 from pledger.i18n import say, translated, translated_under
 from pledger.news import News, NewsCode
+from pledger.protocol.restore import cause_of
 
 SENTENCES: Mapping[NewsCode, Sentence] = {
     "clock.wrong": Sentence(
@@ -94,11 +95,10 @@ SENTENCES: Mapping[NewsCode, Sentence] = {
     ),
     "node.not_asked": Sentence("a request to the node failed: {reason}"),
     "node.restored": Sentence(
-        "the node was restored or repaired on {day}: the requests that you had signed for families were "
-        "sent again"
+        "{cause} ({day}): the requests that you had signed for families were sent again"
     ),
     "node.unrecorded": Sentence(
-        "the restored node could not accept a form or slip that was sent again for these pupils: {names}. "
+        "the node could not accept a form or slip that was sent again for these pupils: {names}. "
         "Check in pledger office what their families had asked for"
     ),
     "receipt.bodies_refused": Sentence(
@@ -176,6 +176,7 @@ def news_text(news: News) -> str:
         **dict.fromkeys(("detail", "problem", "reason"), detail),
         **dict.fromkeys(("origin", "shown", "day", "there", "url"), news.found),
         **dict.fromkeys(("known", "here", "former"), news.expected),
+        "cause": detail or translated(cause_of(None)),
         "entry": news.entry[:16],
         "names": ", ".join(news.names),
         "days": DAYS_HIDDEN,

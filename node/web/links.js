@@ -9,13 +9,14 @@
 /* global done, go, goHome, shownChild, sure, to -- navigation.js */
 /* global ask -- nodes.js */
 /* global button, buttons, heading, icon, paragraphs, row, section, soft, unique -- parts.js */
+/* global isPaused -- paused.js */
 /* global Problem -- problem.js */
 /* global random -- protocol.js */
 /* global agencyTitle, isMark -- records.js */
 /* global linkKey, openPadded, sealPadded -- secrets.js */
 /* global decides, loadRecords, openSlipsOf, recordsOf, schoolOf, slips, slipsOf -- slips.js */
 /* global dayText, n, t, translated, yearText -- words.js */
-/* exported linksOf, makeLink, sealNotesAgain, visitLinks */
+/* exported confirmEnd, linkSummary, linksOf, makeLink, sealNotesAgain, visitLinks */
 
 async function makeLink({label, until, parts}) {
   const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
@@ -112,8 +113,18 @@ function linkTitle({label, by_school, is_part}) {
   return is_part ? t("Records included in a link that was made with another slip") : label || t("Link");
 }
 
-function linkFacts({slip, until, openings, is_part}) {
-  return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : openingsText(openings));
+function linkFacts({slip, key, until, openings, is_part}) {
+  return flat([
+    isPaused(slip, "link", key) && t("Paused"),
+    t("Until {day}", {day: dayText(until)}),
+    is_part ? schoolOf(slip) : openingsText(openings)
+  ]).join(" · ");
+}
+
+// Returns a function that describes a link in the page's language.
+async function linkSummary(link) {
+  const records = await recordsIn(link);
+  return () => [el("b", {}, linkTitle(link)), soft(contentsText(records)), soft(linkFacts(link))];
 }
 
 function openingsText(count) {
@@ -189,6 +200,7 @@ function confirmEnd(link) {
   const pairs = [[t("What"), linkTitle(link)]];
   return sure(link.slip, t("Disable this link?"), pairs, translated(text), t("Disable the link"), async () => {
     await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
+    if (link.slip.seen.paused) link.slip.asked = "end_link"; // the first page may have nothing left to confirm
     const parts = await Promise.all(link.parts.map(endPart));
     const stillWorks = (agency) =>
       t(

@@ -4,15 +4,23 @@
 /* global el, flat -- elements.js */
 /* global to -- navigation.js */
 /* global button, buttons, grouped, heading, note, paragraphs, row, section, soft -- parts.js */
+/* global pausedNotice -- paused.js */
 /* global askerText, kindsText, lineOf, recordRow -- record_page.js */
 /* global whoLooked, whoText -- shares.js */
 /* global decides, recordOf, schoolOf, slips -- slips.js */
 /* global agree, hiddenBy, undo, wishText -- wishes.js */
-/* global capital, dayOf, dayText, hourText, t, titleOf -- words.js */
-/* exported news, notices, restores */
+/* global capital, dayOf, dayText, has, hourText, n, t, titleOf, translated -- words.js */
+/* exported causeText, news, notices, restores */
 
 // A family has been handed the notice, and knows which class the child is in.
 const NEVER_NEW = ["notice", "enrolment"];
+const CAUSES = {
+  restore: n("The school's computer was restored from a backup on {day}."),
+  rollback: n("On {day}, the database on the school's computer went back to an earlier state."),
+  fork: n("The school's computer had two conflicting histories of its records. This was repaired on {day}."),
+  keys: n("On {day}, the school's computer lost the keys to some of its records."),
+  repair: n("The history of records on the school's computer was repaired on {day}.")
+};
 
 // Returns the notices of a slip. They name the organisation if there are several.
 function notices(slip) {
@@ -33,24 +41,27 @@ function notices(slip) {
   return [
     seen.has_left && note("wait", whose(), paragraphs(left)),
     restores(seen, whose),
+    pausedNotice(slip, whose),
     seen.waits ? note("wait", whose(), paragraphs(waits)) : [wishesToErase(slip, whose), shorterRetention(slip, whose)]
   ];
 }
 
-// Warns that a restore may have lost the family's recent requests. The node cannot know which.
+// Says why a node may have lost data. Releases up to 0.4.0 give no reason.
+function causeText({on, reason}) {
+  const text = has(CAUSES, reason) ? CAUSES[reason] : n("The school's computer was restored or repaired on {day}.");
+  return translated(text, {day: dayText(on)});
+}
+
+// Warns that the family's recent requests may be lost. The node cannot know which.
 function restores(answer, whose = () => null) {
-  return (answer.restores || []).map(({on, since}) => {
+  return (answer.restores || []).map(({on, reason, since}) => {
     const advice = since
       ? t(
           "Any changes that you made here since {day} may have been lost. Please make them again.",
           {day: dayText(since)}
         )
       : t("Any changes that you made here earlier may have been lost. Please make them again.");
-    return note(
-      "wait",
-      whose(),
-      paragraphs(t("The school's computer was restored from a backup on {day}.", {day: dayText(on)}), advice)
-    );
+    return note("wait", whose(), paragraphs(causeText({on, reason}), advice));
   });
 }
 

@@ -13,7 +13,7 @@
 /* global SEALED_ROOM, openPadded, sealPadded -- secrets.js */
 /* global loadRecords, once, recordOf, schoolOf -- slips.js */
 /* global dayText, has, n, t, titleOf, translated -- words.js */
-/* exported addButton, openedProposals, proposalsSection, sendProposal, whyNoProposal */
+/* exported addButton, confirmTakeBack, openedProposals, proposalsSection, proposalTitle, sendProposal, whyNoProposal */
 
 const PROPOSAL_LIMITS = {
   left: n("The child has left {school}, so that school no longer accepts your proposals."),
@@ -31,6 +31,7 @@ const PROPOSAL_LIMITS = {
 };
 const PROPOSAL_STATES = {
   waiting: n("Waiting for the school"),
+  paused: n("Paused until you confirm"),
   recorded: n("Recorded by the school"),
   declined: n("Declined by the school"),
   lost: n("Not received by the school"),
@@ -45,7 +46,8 @@ const PROPOSAL_REASONS = {
   not_kept: n("The school does not record achievements of this kind."),
   muted: n("The school no longer accepts proposals from this slip."),
   desk: n("The member of staff to whom it was sent no longer handles proposals."),
-  restored: n("The proposal was lost when the school's computer was restored from a backup."),
+  restored: n("The proposal was lost when the school's computer was restored or repaired."),
+  unconfirmed: n("The proposal was paused, and was not confirmed in time."),
   expired: n("Nobody at the school answered within 90 days."),
   no_recording: n("Your family told the school not to record achievements."),
   erasure: n("Your family asked to have records erased."),
@@ -127,7 +129,7 @@ function reasonText({reason}) {
 
 function proposalRow(slip, proposal, namesSchool) {
   const record = recordOf(slip, hex(proposal.record));
-  const colour = {recorded: "is-good", waiting: "is-wait"}[proposal.state] || "is-bad";
+  const colour = {recorded: "is-good", waiting: "is-wait", paused: "is-wait"}[proposal.state] || "is-bad";
   const content = [
     el("b", {}, proposalTitle(proposal)),
     soft(t("Sent on {day}", {day: dayText(proposal.sent_on, "short")}), namesSchool && " · " + schoolOf(slip)),
@@ -144,7 +146,8 @@ function proposalPage(slip, proposal) {
     .filter((name) => name !== "title")
     .map((name) => [titleOf("label", name), valueText(name, fields[name], fields)]);
   const obstacle = whyNoProposal(slip);
-  const mayRepeat = state !== "waiting" && !FINAL_REASONS.includes(reason) && !slip.isFormer;
+  const isUnanswered = state === "waiting" || state === "paused";
+  const mayRepeat = !isUnanswered && !FINAL_REASONS.includes(reason) && !slip.isFormer;
   return [
     heading(proposalTitle(proposal)),
     note("wait", el("strong", {}, stateText(proposal)), paragraphs(reasonText(proposal))),
@@ -156,7 +159,7 @@ function proposalPage(slip, proposal) {
     mayRepeat && obstacle && soft(obstacle),
     buttons(
       mayRepeat && !obstacle && button(t("Send it again"), toForm(slip, proposal), "main"),
-      state === "waiting"
+      isUnanswered
         ? button(t("Take back the proposal"), to(confirmTakeBack, slip, proposal))
         : button(t("Remove it from the list"), () => takeBack(slip, proposal))
     )

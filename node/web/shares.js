@@ -11,7 +11,7 @@
 /* global agencyTitle -- records.js */
 /* global recordOf, schoolOf, sendWish, slipText -- slips.js */
 /* global capital, daysAfter, dayText, hourText, language, n, numberText, t, titleOf, translated -- words.js */
-/* exported isShowingForbidden, share, whoLooked, whoText */
+/* exported isShowingForbidden, share, shareSummary, whoLooked, whoText */
 
 const UNNAMED = n("a recipient chosen by the holder of another slip");
 
@@ -55,13 +55,24 @@ function shareStep(slip, said) {
   return question(title, content, t("Continue"), next, t("Share nothing"), toHome);
 }
 
+function recipientText({recipient, purpose}) {
+  return recipient ? agencyTitle(recipient) + ", " + titleOf("purpose", purpose) : translated(UNNAMED);
+}
+
+// Describes a paused share, which is either this slip's own or from a paper form.
+function shareSummary({fields}) {
+  const recipient = fields.recipient ? recipientText(fields) : t("the recipient named on the paper form");
+  return [
+    el("b", {}, t("Shared with") + ": " + recipient),
+    soft(kindsText(fields.kinds)),
+    soft(t("Until {day}", {day: dayText(fields.valid_until)}))
+  ];
+}
+
 function earlierShare(slip, {record, ended, keeping}) {
   const {fields} = recordOf(slip, hex(record));
   return facts([
-    [
-      t("Shared with"),
-      fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNNAMED)
-    ],
+    [t("Shared with"), recipientText(fields)],
     [t("Until"), dayText(ended || fields.valid_until)],
     [
       t("Staff who have not yet confirmed destroying their notes on the records"),

@@ -13,6 +13,7 @@
 
 const FAILURES = {
   silent: n("{agency} did not answer, so its records are missing."),
+  paused: n("The records at {agency} are paused. Ask the family to confirm this link again."),
   ended: n("The records at {agency} are no longer shown."),
   refused: n("Some records in this link are not shown: {agency} does not confirm them."),
   unknown: n("Some records in this link are not shown: their agency cannot be checked from here.")

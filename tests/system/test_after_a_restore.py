@@ -359,6 +359,8 @@ def test_while_a_school_waits_its_slips_only_say_no_and_nothing_leaves_it(distri
     district.father.ask("restrict", {"scope": "showing"})
 
     catch_up(clerk)
+    paused = mother.ask("see")["paused"]
+    mother.ask("resume", {"loss": paused["loss"], "items": paused["items"]})
     assert mother.ask("shown", signer=visitor)["records"]
     assert "restriction" in kinds_seen(district.father)
     unopened.open()
@@ -525,7 +527,10 @@ def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(dis
     catch_up(district.clerk)
     assert district.father.ask("slip_state", signer=printed)["state"] == "ended"
     state = district.mother.ask("slip_state", signer=slip_key(district.mother.seed))
-    assert (state["state"], state["restores"]) == ("ready", [{"on": today().isoformat(), "since": ""}])
+    assert (state["state"], state["restores"]) == (
+        "ready",
+        [{"on": today().isoformat(), "reason": "repair", "since": ""}],
+    )
 
 
 def test_staff_cannot_misuse_the_sending_again(district: District) -> None:

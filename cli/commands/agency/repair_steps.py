@@ -22,6 +22,7 @@ from cli.commands.agency.agency_prompts import (
     unlock_agency_root,
     unlock_root_key,
 )
+from cli.commands.agency.loss_text import loss_lines
 from cli.commands.agency.node_commands import NodeCommands
 from cli.commands.agency.signed_records import plan_table, records_table
 from cli.commands.agency.theft_text import grant_lines, new_root_lines, secret_lines, theft_value
@@ -311,6 +312,7 @@ def _describe_plan(next_era: repair.PlannedEra) -> list[Part]:
         ),
         *_describe_unclosed(next_era),
         *([_authors_table(next_era)] if value["reason_code"] == KEY_STOLEN else []),
+        *loss_lines(value["reason_code"]),
     ]
 
 

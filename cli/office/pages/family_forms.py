@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -34,6 +34,7 @@ from pledger.workspace.families.forms import (
     erasable,
     family_of,
     find_slip,
+    resume_for,
     sentences_for_family,
 )
 from pledger.workspace.families.shares import SharingTerms
@@ -62,6 +63,8 @@ class FamilyRequests:
 
     acts: Sequence[Mapping[str, Any]]
     slips: Sequence[Mapping[str, Any]]
+    paused: Mapping[str, Any]
+    """The certificates and paper shares that a data loss has paused; empty if there are none."""
 
 
 @routes.get("pupils/{pupil}/paper", pupil_in, task="act_for_family")
@@ -84,7 +87,7 @@ def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     view = office.view()
     session = yield say("Contacting the server")
     found = family_of(session, pupil)
-    known = FamilyRequests(acts=found["acts"], slips=found["slips"])
+    known = FamilyRequests(acts=found["acts"], slips=found["slips"], paused=found.get("paused", {}))
     return pupil_page(
         "asked.html",
         pupil,
@@ -93,7 +96,36 @@ def show_requests(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         slips=[(slip, in_address(slip["record"])) for slip in known.slips],
         asked=office.keep(known),
         endings=list(ENDED),
+        paused=known.paused,
+        paused_lines=list(_paused_lines(known, view, pupil)),
     )
+
+
+def _paused_lines(known: FamilyRequests, view: WorkspaceView, pupil: Pupil) -> Iterator[str]:
+    """Describe each paused certificate and share in a line."""
+    acts = {act["record"]: act for act in known.acts}
+    last_days = dict(known.paused.get("certificates", ()))
+    for kind, name in known.paused.get("items", ()):
+        if kind == "link":
+            yield say("Certificate that can be checked until {day}", day(last_days[name]))
+        else:
+            yield f"{spoken('title', 'consent')}: {_request_text(acts[name], view, pupil)}"
+
+
+@routes.post("pupils/{pupil}/resume", pupil_in, task="act_for_family")
+def confirm_paused(office: Office, request: PageRequest, pupil: Pupil) -> Job:
+    """Confirm the ticked certificates and shares for a family that uses no slip."""
+    known = office.kept(request.text("asked"), FamilyRequests)
+    if known is None:
+        return NOTHING
+    listed = enumerate(known.paused.get("items", ()))
+    ticked = [item for index, item in listed if request.text(f"item_{index}")]
+    back = f"{path_of(pupil)}/paper"
+    if not ticked:
+        return GoTo(back, Message(say("Nothing was ticked, so everything stays paused."), "wait"))
+    session = yield say("Contacting the server")
+    resume_for(session, pupil, known.paused["loss"], ticked)
+    return GoTo(back, Message(say("The ticked certificates and shares are no longer paused.")))
 
 
 def _request_text(act: Mapping[str, Any], view: WorkspaceView, pupil: Pupil) -> str:

@@ -1,4 +1,4 @@
-"""Shows what staff must do after the node was restored from a backup, such as confirming the slips."""
+"""Shows what staff must do after the node has lost data, such as confirming the slips."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ DAYS_UNRECORDED = 30
 
 
 def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
-    """Return the home page's warnings after a node was restored.
+    """Return the home page's warnings after a node has lost data.
 
     They say whether families' access is still paused, and which pupils have suspended erasures or lost forms.
     """
@@ -41,6 +41,8 @@ def restore_alerts(office: Office, view: WorkspaceView) -> Mapping[str, Any]:
     unrecorded = UNRECORDED_PUPILS.get(view.store, report.loss) if is_recent else None
     return {
         "on": day_of(report.day).isoformat(),
+        "reason": report.reason,
+        "has_paused": bool(report.reason) and is_recent,
         "waits": report.waits,
         "suspended": _pupils(view, report.suspended),
         "unrecorded": _pupils(view, unrecorded or ()),
@@ -80,6 +82,6 @@ def confirm_list(office: Office, request: PageRequest, listed: SlipList) -> Job:
     if session.ask(partial(confirm_slips, session.workspace.settings.unit, listed)):
         message = Message(say("Now a colleague has to confirm the same list of slips."), "wait")
     else:
-        message = Message(say("The families' slips, links and permissions to view records work again."))
+        message = Message(say("The families' slips work again."))
     fetch_losses(session)
     return GoTo("classes", message)

@@ -17,6 +17,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from ledger.codec import typed
 from ledger.days import day_number, day_of
 from ledger.records import retention
 from ledger.records.access import Anybody
@@ -61,6 +62,7 @@ from node.records.erasure.retention import Retention
 from node.records.family.inventories import Inventories
 from node.records.family.links import FAMILY_TERMS, Links
 from node.records.family.mark_counts import MARK_KIND, has_gaps, years_of_marks
+from node.records.family.paused import Paused
 from node.records.family.proposals import Proposals
 from node.records.family.record_values import RecordValues, merge_alike
 from node.records.family.shares import shares_of
@@ -68,8 +70,10 @@ from node.records.family.slip_limits import duplicate_of, limit_reached
 from node.records.intake.admission import KEY_ALIAS
 from node.records.store.access_log import Visits
 from node.records.store.datakeys import Random
+from node.records.store.losses import loss_value
 from node.turns import Steps, listed
 from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.restore import Resume
 
 _HOURS_A_DAY = 24
 
@@ -108,11 +112,21 @@ class Families:
         if asked.name in ("propose", "take_back"):
             proposals = Proposals(access=self.access, day=hour // _HOURS_A_DAY)
             return proposals.answer_slip(asked, key, portfolio) if may_ask(asked.name, key) else None
+        if asked.name == "resume":
+            return self._resume(asked, portfolio, key, hour // _HOURS_A_DAY)
         if asked.name == "see":
             log = self.access.sequencer.state
             log_end = log.origin.era, log.size
             return self._see(asked, portfolio, key, hour, log_end) if may_ask("see", key) else None
         return self._write_requested(asked, portfolio, held, hour)
+
+    def _resume(self, asked: Envelope, portfolio: Portfolio, key: Record, day: int) -> dict[str, Any] | None:
+        """Resume the paused links, shares and proposals that a slip confirms."""
+        if not may_ask("resume", key):
+            return None
+        paused = Paused(access=self.access, pseudonym=key.pseudonym, portfolio=portfolio, day=day)
+        confirmed = typed(Resume, asked.arguments, asked.name)
+        return {} if paused.resume(confirmed, paused.of_slip(key)) else {"limit": "list_changed"}
 
     def slip_state(self, key: bytes, pseudonym: bytes, hour: int) -> Steps[dict[str, Any]]:
         """Return whether a slip can be used, and which school issued it."""
@@ -152,6 +166,9 @@ class Families:
             "who": key.fields["who"],
             **proposals,
         }
+        paused = Paused(access=self.access, pseudonym=pseudonym, portfolio=portfolio, day=day)
+        if items := paused.of_slip(key):
+            seen["paused"] = paused.value_of(items)
         if self.access.has_left():
             seen["has_left"] = 1
         seen["records"] = yield from listed(seen["records"])
@@ -324,7 +341,7 @@ class Families:
         return portfolio_records(portfolio).misfiled() | self.access.hidden_after_leaving(portfolio)
 
     def _restores(self, key: Record | None, visits: Sequence[int], hour: int) -> list[dict[str, str]]:
-        """Return the data losses to report to a key's holder, each with its date and the first date affected.
+        """Return the data losses to report to a key's holder, once for each day and reason.
 
         A loss is reported until the end of the first later day on which the slip is used. ``visits`` are the
         hours at which the slip was used. A slip from a later school year cannot have lost any requests.
@@ -332,14 +349,11 @@ class Families:
         days = (visit // _HOURS_A_DAY for visit in visits)
         last_visit = max((day for day in days if day < hour // _HOURS_A_DAY), default=0)
         unreported = {
-            (loss.day, loss.since)
-            for loss in self.access.losses.all()
+            (loss.day, loss.reason or ""): loss  # the loss that reaches back furthest stays
+            for loss in sorted(self.access.losses.all(), key=lambda loss: -loss.since)
             if key is not None and key.period <= school_year(day_of(loss.day)) and last_visit <= loss.day
         }
-        return [
-            {"on": day_of(day).isoformat(), "since": day_of(since).isoformat() if since else ""}
-            for day, since in sorted(unreported)
-        ]
+        return [loss_value(loss, loss.since) for _, loss in sorted(unreported.items())]
 
     def _waiting_view(self, asked: Envelope, portfolio: Portfolio, key: Record, hour: int) -> dict[str, Any]:
         """Build the page's data while the school recovers from a data loss.

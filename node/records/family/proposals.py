@@ -32,6 +32,7 @@ from pledger.protocol.proposal import (
     NamedProposal,
     Propose,
 )
+from pledger.protocol.restore import SharedItem
 
 UNDECIDED_MAX = 5
 """Maximum number of unanswered proposals per slip, so that no family can flood the clerk's inbox."""
@@ -83,8 +84,15 @@ class Proposals:
             changed=self.day,
             note=sent.note,
         )
+        with self.access.database.transaction():
+            self.access.losses.note_wanted(SharedItem("proposal", proposal.id))
         self._store.add(proposal, sent.sealed)
         return {"proposal": proposal.id}
+
+    def waiting_from(self, key: Record, portfolio: Portfolio) -> list[SharedItem]:
+        """Return a slip's proposals that have no answer yet, including those that are paused."""
+        own = self._of_slip(key, portfolio)
+        return [SharedItem("proposal", proposal.id) for proposal in own if proposal.state == WAITING]
 
     def view_for_slip(self, key: Record, portfolio: Portfolio) -> dict[str, Any]:
         """Return data for the family's page: whether the slip may send proposals, and those it has sent."""
@@ -96,7 +104,8 @@ class Proposals:
         for proposal in sorted(own, key=lambda proposal: -proposal.sent_ms):
             record = current_version(portfolio, proposal.record)
             if not proposal.record or (record is not None and record.hash not in hidden):
-                listed.append(_value_for_slip(proposal, record))
+                is_paused = proposal.state == WAITING and self._is_paused(proposal.id)
+                listed.append(_value_for_slip(proposal, record) | ({"state": "paused"} if is_paused else {}))
         proposing = {
             "desk": desk and crypto.sealing_key_of(desk),
             "earliest": "",  # the pages of releases up to 0.3.0 expect this key
@@ -157,7 +166,10 @@ class Proposals:
     def facts_for_digest(self, author: Author, marks: Iterable[bytes]) -> list[Any]:
         """Return values that change with the recipient and the waiting proposals of a clerk's schools."""
         own = (mark for mark in marks if self._kinds_of(author.key, mark))
-        return [[self._store.desk_of(mark, self._loss), self._store.waiting_at(mark)] for mark in own]
+        return [[self._store.desk_of(mark, self._loss), self._not_paused_at(mark)] for mark in own]
+
+    def _not_paused_at(self, mark: bytes) -> list[bytes]:
+        return [name for name in self._store.waiting_at(mark) if not self._is_paused(name)]
 
     def fetch(self, author: Author, proposal_id: bytes) -> dict[str, Any] | None:
         """Return a waiting proposal with its encrypted content; None unless addressed to the author."""
@@ -199,20 +211,31 @@ class Proposals:
         if proposal is None or proposal.desk != author.key:
             return None
         proposal = self._update(proposal_id)
-        return proposal if proposal is not None and proposal.state == WAITING else None
+        is_open = proposal is not None and self._is_offered(proposal) and self._desk(proposal.pseudonym)
+        return proposal if is_open else None
+
+    def _is_offered(self, proposal: Proposal) -> bool:
+        """Return whether the school may see and answer a proposal."""
+        return proposal.state == WAITING and not self._is_paused(proposal.id)
+
+    def _is_paused(self, proposal_id: bytes) -> bool:
+        return self.access.losses.is_paused(SharedItem("proposal", proposal_id))
 
     def _waiting_at(self, mark: bytes) -> Steps[list[Proposal]]:
         """Bring a school's waiting proposals up to date; return those that still wait, the oldest first."""
         waiting = []
         for proposal_id in self._store.waiting_at(mark):
-            if (proposal := self._update(proposal_id)) is not None and proposal.state == WAITING:
+            if (proposal := self._update(proposal_id)) is not None and self._is_offered(proposal):
                 waiting.append(proposal)
             yield
         return sorted(waiting, key=lambda proposal: proposal.sent_ms)
 
-    def _desk(self, school: bytes) -> bytes:
-        """Return the key that receives a school's proposals; b"" if none does, or its rights ended."""
-        key = self._store.desk_of(school, self._loss)
+    def _desk(self, school: bytes, *, despite_loss: bool = False) -> bytes:
+        """Return the key that receives a school's proposals; b"" if none does, or its rights ended.
+
+        A data loss closes the desk until its clerk opens it again. ``despite_loss`` ignores that.
+        """
+        key = self._store.desk_of(school, None if despite_loss else self._loss)
         return key if self._kinds_of(key, school) and not self.access.has_left() else b""
 
     def _kinds_of(self, key: bytes, school: bytes) -> list[str]:
@@ -279,13 +302,16 @@ class Proposals:
             return None if is_old or (dropped and proposal.note) else proposal
         if dropped:
             return replace(self._ended(proposal, "dropped", dropped), note=b"")
-        if proposal.loss != self._loss:
+        loss = self.access.losses.newest
+        if loss is not None and not loss.is_pausing and proposal.loss != loss.id:
             return self._ended(proposal, "lost", "restored")
-        if proposal.desk != self._desk(proposal.pseudonym):
+        if proposal.desk != self._desk(proposal.pseudonym, despite_loss=True):
             return self._ended(proposal, "lost", "desk")
         if self._store.is_muted(proposal.pseudonym, proposal.slip):
             return self._ended(proposal, "declined", "muted")
-        return self._ended(proposal, "lost", "expired") if is_old else proposal
+        if is_old:
+            return self._ended(proposal, "lost", "unconfirmed" if self._is_paused(proposal.id) else "expired")
+        return proposal
 
     def _ended(self, proposal: Proposal, state: str, reason: str) -> Proposal:
         return replace(proposal, state=state, reason=reason, changed=self.day)

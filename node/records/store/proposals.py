@@ -148,13 +148,14 @@ class ProposalStore:
                 self.database.write_many("DELETE FROM proposal WHERE id = ?", rows)
         return bool(rows)
 
-    def desk_of(self, school: bytes, loss: bytes) -> bytes:
+    def desk_of(self, school: bytes, loss: bytes | None) -> bytes:
         """Return the key of the clerk who receives the achievements that families propose, or b"".
 
-        ``loss`` is the id of the node's last data loss, such as a restore. A key set before it is ignored.
+        ``loss`` is the id of the node's last data loss, such as a restore. A key set before it is ignored,
+        unless ``loss`` is None.
         """
         rows = self._table("desk").find("school = ?", self._school_tag(school), skips_erased=True)
-        return next((key for (key, since), _ in rows if since == loss), b"")
+        return next((key for (key, since), _ in rows if loss in (since, None)), b"")
 
     def set_desk(self, school: bytes, key: bytes, loss: bytes) -> None:
         """Store durably which key receives a school's proposals. b"" removes it and unblocks all slips."""

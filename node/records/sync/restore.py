@@ -179,6 +179,7 @@ class CatchingUp:
             must_resend=int(not losses.has_fact(author.key, _RESENT)),
             waits=int(any(scope.unit in losses.waiting for scope in scopes)),
             suspended=tuple(sorted(pupils)),
+            reason=loss.reason or "",
         )
 
     def _hides_records(self, act: Record) -> bool:
@@ -192,7 +193,7 @@ class CatchingUp:
         """Record resent requests that the node has lost, store those that fail, and apply erasure proofs."""
         if self.access.losses.has_fact(asked.key, _RESENT):
             raise _refused(
-                Sentence("the holder of this key has already finished resending requests after the restore")
+                Sentence("the holder of this key has already finished resending requests after the data loss")
             )
         parsed = [request.envelopes() for request in resend.requests]
         for first, second in parsed:
@@ -388,8 +389,8 @@ def not_restored() -> Refused:
     """Return the refusal of a request that does not refer to the node's latest data loss."""
     return _refused(
         Sentence(
-            "this request does not match the node's latest restore: the node was never restored, or has been "
-            "restored again since. Try again"
+            "this request does not match the node's latest data loss: it has had none, or has been "
+            "repaired or restored again since. Try again"
         )
     )
 

@@ -21,7 +21,15 @@ from ledger.records.paper import pseudonym_of
 from ledger.records.requests import Envelope
 from pledger.news import News
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_refusal
-from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
+from pledger.protocol.restore import (
+    RESENT_MAX,
+    LossReport,
+    Resend,
+    ResendAnswer,
+    SlipList,
+    StaffRequest,
+    cause_of,
+)
 from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
 from pledger.workspace.store.encrypted import SealedStore, SealedTable, SealedValue
 from pledger.workspace.store.hidden import PROOFS
@@ -89,7 +97,9 @@ def resend_for_families(session: Session, report: LossReport, *, has_all_entries
     session.note_resent()
     news = []
     if groups:
-        news.append(News(code="node.restored", found=day_of(report.day).isoformat()))
+        news.append(
+            News(code="node.restored", found=day_of(report.day).isoformat(), detail=cause_of(report.reason))
+        )
     if unrecorded:
         pupils = map(session.register.with_pupil, dict.fromkeys(unrecorded))
         news.append(news_about("node.unrecorded", list(pupils)))
@@ -107,7 +117,13 @@ def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
 
 def ask_losses(asker: Asker) -> Procedure[LossReport]:
     """Ask the node for the report on lost data and on pending work at the asker's school."""
-    return codec.typed(LossReport, (yield from ask_staff("losses", {}, asker)), "losses")
+    try:
+        answer = yield from ask_staff("losses", {"with_reason": 1}, asker)
+    except ProblemAnswer as refusal:
+        if refusal.problem.code != "record.request":
+            raise
+        answer = yield from ask_staff("losses", {}, asker)  # nodes up to release 0.4.0 take no argument
+    return codec.typed(LossReport, answer, "losses")
 
 
 def resend(requests: Sequence[StaffRequest], asker: Asker) -> Procedure[list[bytes]]:

@@ -296,6 +296,10 @@ def test_a_loss_without_a_new_era_pauses_links_at_once(pair: Pair) -> None:
         Loss(id=bytes(32), reason="restore", day=DAY, since=0, place=Place(1, 5))
     )
     assert pair.ask()["waits"] and pair.ask("shown", link) == PASSED_ON
+    pair.school.node.stores.losses.note_school("school-1", 0)
+    assert pair.ask("shown", link) == PASSED_ON
+    assert pair.parent.ask("resume", loss=bytes(32), items=pair.ask()["paused"]["items"]) == {}
+    assert pair.ask("shown", link)["records"]
 
 
 def test_a_ban_holds_at_once(pair: Pair) -> None:

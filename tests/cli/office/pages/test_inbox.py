@@ -299,7 +299,7 @@ def test_the_desk_opens_again_after_the_node_is_restored(desk: Desk, nodes: Node
     for _ in range(2):
         with at_work(desk.clerk) as session:
             catch_up(session, "desk")
-    assert DESK.read(desk.clerk.store).state == "own" and states(desk.mother) == [("lost", "restored")]
+    assert DESK.read(desk.clerk.store).state == "own" and states(desk.mother) == [("paused", "")]
     propose_with(desk.mother)
 
 

@@ -194,7 +194,7 @@ def test_a_muted_slip_is_declined_until_the_desk_takes_it_again(desk: Staff, par
 def restore(office: OfficeStaff) -> None:
     node, loss = office.school.node, seed("loss")
     node.stores.losses.note(
-        Loss(id=loss, reason="restore", day=DAY, since=0, place=Place(1, node.own.sequencer.state.size))
+        Loss(id=loss, reason=None, day=DAY, since=0, place=Place(1, node.own.sequencer.state.size))
     )
     answered(office.clerk.ask("resent", loss=loss))
 
@@ -208,7 +208,7 @@ LOSSES: dict[str, tuple[Callable[[OfficeStaff], object], str, str]] = {
     "taken over": (lambda office: second_clerk(office.school).ask("desk", is_open=1, **SCHOOL), "desk", ""),
     "revoked": (lambda office: office.school.take(office.school.agency.revoke("clerk")), "desk", "no_desk"),
     "banned": (ban_clerk, "desk", "no_desk"),
-    "restored": (restore, "restored", "no_desk"),
+    "restored by release 0.4.0": (restore, "restored", "no_desk"),
     "expired": (lambda office: office.later(days=DAYS_KEPT + 1), "expired", ""),
 }
 

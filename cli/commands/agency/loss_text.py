@@ -1,0 +1,30 @@
+"""Tells an operator, before a repair or a restore, what families and schools will notice."""
+
+from __future__ import annotations
+
+from node.reconcile.eras import LOSS_REASONS
+from pledger.i18n import say
+
+
+def loss_lines(reason_code: str = "restored", *, has_new_keys: bool = False) -> list[str]:
+    """Describe the effects of the data loss that a repair with this reason brings, or may bring.
+
+    ``has_new_keys`` stands for a restore without a backup, which leaves nothing that families have made.
+    """
+    if reason_code in LOSS_REASONS:
+        heading = say("What families and schools will notice:")
+    else:
+        heading = say(
+            "Families and schools will notice the following only if the node has lost data or has stopped "
+            "accepting entries, or if the repair closes another history or rejects an entry:"
+        )
+    if has_new_keys:
+        shared = say("Links, certificates, shares and proposals are lost, and slips must be opened again.")
+    else:
+        shared = say("Links, certificates, shares and proposals stay paused until each family confirms them.")
+    effects = [
+        say("Families cannot view their records until each clerk of their school has opened pledger office."),
+        shared,
+        say("Families are asked to repeat their recent changes, and their pending requests to erase."),
+    ]
+    return [heading, *(f"  {effect}" for effect in effects)]

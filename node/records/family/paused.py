@@ -1,0 +1,80 @@
+"""Lists the links, shares and proposals that a data loss has paused, and resumes those that are confirmed.
+
+The node may have lost the request that ended any of them (`Losses.is_paused`). Each slip confirms what it has
+made. Any slip that may decide also confirms the school's certificates, and the shares from paper forms. A
+clerk confirms those only if the family has opened no such slip.
+
+A confirmation names the loss and each item: it resumes only what was shown, and nothing after a later loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ledger.records.portfolio import Portfolio, consent_fault, portfolio_records
+from ledger.records.record import Record
+from ledger.records.requests import PAPER, envelope_of, named_slip, slip_of
+from ledger.records.rights import has_full_rights
+from node.records.access.read import RecordAccess
+from node.records.family.links import Links
+from node.records.family.proposals import Proposals
+from node.records.store.losses import loss_value
+from pledger.protocol.restore import Resume, SharedItem
+
+_SCHOOL = ""
+"""Stands for the school where a slip's id is expected, as in `Links`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Paused:
+    """The paused links, shares and proposals of a pupil on ``day`` (since 1970)."""
+
+    access: RecordAccess
+    pseudonym: bytes
+    portfolio: Portfolio
+    day: int
+
+    def of_slip(self, key: Record) -> list[SharedItem]:
+        """Return the paused items that the slip with the family's ``key`` may confirm."""
+        if self.access.losses.newest is None:
+            return []
+        items = list(self._made_by(slip_of(key)))
+        if has_full_rights(key):
+            items += self._made_by(_SCHOOL)
+        items += Proposals(access=self.access, day=self.day).waiting_from(key, self.portfolio)
+        return [item for item in items if self.access.losses.is_paused(item)]
+
+    def of_school(self) -> list[SharedItem]:
+        """Return the paused certificates, and the paused shares that staff have entered from paper."""
+        return [item for item in self._made_by(_SCHOOL) if self.access.losses.is_paused(item)]
+
+    def value_of(self, items: Sequence[SharedItem]) -> dict[str, Any]:
+        """Return paused items for a page, with the newest loss.
+
+        An item may have been paused since an earlier loss, so ``since`` covers those too.
+        """
+        losses = [loss for loss in self.access.losses.all() if loss.is_pausing]
+        since = min(loss.since for loss in losses)
+        listed = [[item.kind, item.name] for item in items]
+        return loss_value(losses[-1], since) | {"loss": losses[-1].id, "items": listed}
+
+    def resume(self, confirmed: Resume, allowed: Sequence[SharedItem]) -> bool:
+        """Resume the confirmed items durably; return False and change nothing unless all are ``allowed``."""
+        loss = self.access.losses.newest
+        if loss is None or confirmed.loss != loss.id or not set(confirmed.items) <= set(allowed):
+            return False
+        with self.access.database.transaction():
+            for item in set(confirmed.items):
+                self.access.losses.note_wanted(item)
+        return True
+
+    def _made_by(self, slip: str) -> Iterator[SharedItem]:
+        """Yield the links and shares of a slip, or of the school, that have not ended."""
+        for link in Links(access=self.access).list_valid(self.pseudonym, slip, self.day):
+            yield SharedItem("link", link["key"])
+        for consent in portfolio_records(self.portfolio).live_of("consent"):
+            maker = _SCHOOL if envelope_of(consent).name == PAPER else named_slip(consent)
+            if maker == slip and not consent_fault(self.portfolio, consent.hash, self.day):
+                yield SharedItem("share", consent.hash)

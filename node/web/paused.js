@@ -1,0 +1,82 @@
+// Lists the links, shares and proposals that a data loss has paused, and lets the family confirm them.
+
+/* global hex -- bytes.js */
+/* global el -- elements.js */
+/* global confirmEnd, linkSummary, linksOf -- links.js */
+/* global back, done, go, to -- navigation.js */
+/* global causeText -- news.js */
+/* global ask -- nodes.js */
+/* global button, buttons, heading, link, note, paragraphs, row, section, soft -- parts.js */
+/* global confirmTakeBack, proposalTitle -- proposals.js */
+/* global shareSummary -- shares.js */
+/* global loadRecords, once, recordOf, schoolOf -- slips.js */
+/* global undo -- wishes.js */
+/* global dayText, t -- words.js */
+/* exported isPaused, pausedNotice */
+
+function isPaused({seen}, kind, name) {
+  const items = seen.paused ? seen.paused.items : [];
+  return items.some(([listedKind, listedName]) => listedKind === kind && hex(listedName) === hex(name));
+}
+
+function pausedNotice(slip, whose) {
+  const text = t("What you shared or sent earlier is paused until you confirm it.");
+  const review = button(t("See what is paused"), () => visitPaused(slip));
+  return slip.seen.paused && note("wait", whose(), paragraphs(text), buttons(review));
+}
+
+// The page keeps the list that it shows, so its button confirms nothing that has been fetched since.
+async function visitPaused(slip, hasChanged = false) {
+  await loadRecords(slip);
+  const {paused, waits} = slip.seen;
+  if (waits) return go(() => [heading(t("The school's computer is not ready yet. Try again in a few days.")), back()]);
+  if (!paused) return done(() => [t("Nothing is paused any more")]);
+  const links = await linksOf(slip);
+  const rows = await Promise.all(paused.items.map((item) => pausedRow(slip, links, item)));
+  return go(() => [
+    heading(t("Paused until you confirm")),
+    soft(schoolOf(slip)),
+    hasChanged && note("bad", t("The list has changed, so nothing was confirmed. Please check it again.")),
+    note("wait", paragraphs(causeText(paused), lostText(paused))),
+    section("", rows.map((drawn) => drawn())),
+    paragraphs(t("Addresses and access numbers stay the same, so printed certificates will work again.")),
+    buttons(button(t("Confirm everything in this list"), () => resume(slip, paused), "main"))
+  ]);
+}
+
+function lostText({since}) {
+  const lost = since
+    ? t("Withdrawals and restrictions made since {day} may have been lost.", {day: dayText(since)})
+    : t("Earlier withdrawals and restrictions may have been lost.");
+  return lost + " " + t("Before you confirm, disable anything that you or the other parent no longer want to share.");
+}
+
+// Returns a function that draws an item in the page's language, with a way to end the item.
+async function pausedRow(slip, links, [kind, name]) {
+  const withEnd = (content, text, pressed) => row([content, el("p", {class: "actions"}, link(text, pressed))]);
+  if (kind === "link") {
+    const found = links.find(({key}) => hex(key) === hex(name));
+    const summary = await linkSummary(found);
+    return () => withEnd(summary(), t("Disable the link"), to(confirmEnd, found));
+  }
+  if (kind === "share") {
+    const consent = recordOf(slip, hex(name));
+    return () => withEnd(shareSummary(consent), t("Stop sharing"), to(undo, slip, consent));
+  }
+  const sent = slip.proposals.find(({proposal}) => hex(proposal) === hex(name));
+  return () => withEnd(el("b", {}, proposalTitle(sent)), t("Take back the proposal"), to(confirmTakeBack, slip, sent));
+}
+
+async function resume(slip, {loss, items}) {
+  const isDone = async () => {
+    await loadRecords(slip);
+    return !slip.seen.waits && !items.some(([kind, name]) => isPaused(slip, kind, name));
+  };
+  try {
+    await once(slip, "resume", () => ask(slip.node, slip.key, "resume", {loss, items}), isDone);
+  } catch (problem) {
+    if (problem.code !== "limit.list_changed") throw problem;
+    return visitPaused(slip, true);
+  }
+  return done(() => [t("The list is confirmed"), t("Nothing in it is paused any more.")]);
+}

@@ -1,0 +1,91 @@
+"""What a visitor, a family and a clerk see after a restore, and how they confirm what is paused."""
+
+from __future__ import annotations
+
+import datetime
+from pathlib import Path
+
+import pytest
+
+from ledger.records.requests import slip_id
+from ledger.records.slip import slip_key
+from pledger.protocol.messages import ProblemAnswer
+from pledger.workspace.families import shares
+from pledger.workspace.families.forms import enter
+from pledger.workspace.families.slips import make_certificate
+from pledger.workspace.sync.desk import set_desk
+from tests.browser.chromium import Browser
+from tests.browser.family_steps import HOME, checked, type_digits
+from tests.support.agencies import Nodes
+from tests.support.clerks import RESULTS, clerk_of, grant
+from tests.support.family_slips import slips_of
+from tests.support.office_client import unlocked_office
+from tests.support.office_pages import open_pupil
+from tests.support.operator_commands import ask, back_up, founded
+from tests.support.proposals import propose_with
+from tests.support.pupil_changes import at_work
+from tests.support.rest import at_rest
+
+pytestmark = pytest.mark.slow
+
+PAUSED = "This link is paused"
+LIST = "Paused until you confirm"
+
+
+def test_a_printed_certificate_works_again_once_family_or_clerk_confirms_it(
+    browser: Browser, nodes: Nodes, tmp_path: Path
+) -> None:
+    agency = founded(tmp_path)["district"]
+    node = nodes.serve(agency)
+    grant(agency, "clerk")
+    clerk = clerk_of(agency, tmp_path / "clerk")
+    clerk.enrol()
+    clerk.ask("import", "--yes", clerk.file("marks.csv", RESULTS))
+    mother, barred = (slip.open() for slip in slips_of(clerk, "7a-01", "7a-02"))
+    until = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=30)
+    _, number = mother.allow("subject_result", to="district", purpose="admission", until=until)
+    with at_work(clerk) as session:
+        set_desk(session, is_open=True)
+        boy = session.known_pupil("7a-02")
+        hers = make_certificate(session, session.known_pupil("7a-01"), [mother.record("subject_result")])
+        his = make_certificate(session, boy, [barred.record("subject_result")])
+        enter(session, boy, "end_slip", slip=slip_id(slip_key(barred.seed).public_key), reason="court")
+    propose_with(mother)
+    restore = back_up(agency, tmp_path / "night")
+    node.stop()
+    ask(*restore)
+    at_rest([nodes.serve(agency)])
+    clerk.type("outbox", "send")
+
+    assert checked(browser, hers) == PAUSED and "Ask the family" in browser.text
+    with at_work(clerk) as session, pytest.raises(ProblemAnswer, match=r"is paused.*Ask the family"):
+        shares.query(session, number, "district")
+
+    browser.open(f"{mother.url}/family#{mother.seed.hex()}")
+    type_digits(browser, mother.digits)
+    browser.press("See what is paused", LIST)
+    assert browser.missing(["restored from a backup", "may have been lost", "Take back the proposal"]) == []
+    assert browser.accessibility_faults() == []
+    browser.press("Stop sharing", "Undo this request?")
+    browser.press("Undo", "The request is undone")
+    browser.press("Back", HOME)
+    browser.press("See what is paused", LIST)
+    mother.ask("take_back", {"proposal": mother.ask("see")["proposals"][0]["proposal"]})
+    browser.press("Confirm everything in this list")
+    browser.wait_text("The list has changed")
+    browser.press("Confirm everything in this list", "The list is confirmed")
+    browser.press("Back", HOME)
+    assert "See what is paused" not in browser.buttons
+    assert "Алёна" in checked(browser, hers)
+
+    assert checked(browser, his) == PAUSED
+    with unlocked_office(clerk.home) as office:
+        assert "are paused until each family confirms" in office.get("classes")
+        open_pupil(office, "Небывалов")
+        office.follow("A form the family signed")
+        office.press("Show what the family asked for")
+        assert "everything stays paused" in office.press("Confirm")
+        office.press("Show what the family asked for")
+        assert "no longer paused" in office.press("Confirm", item_0="yes")
+    assert "Тихон" in checked(browser, his)
+    assert browser.complaints(but=["503"]) == []
