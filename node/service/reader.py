@@ -41,7 +41,7 @@ from node.records.store.records import BodyStore
 from node.records.store.wrapping_keys import WrappingKeys
 from node.service.folder import WRAPPING_KEYS_FILE
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
-from node.store import permit
+from node.store import permit, rollback_guard
 from node.store.connect import ReaderConnection, open_for_reader, open_read_only
 from node.store.database import NeedsNode
 from node.store.log_state import StoredLogs
@@ -171,9 +171,14 @@ class _Databases:
     @contextmanager
     def reading(self, now_ms: int) -> Iterator[RequestRouter]:
         """Yield the node's parts as they are in a new snapshot; afterwards commit what they have noted."""
+        confirmed = rollback_guard.confirmed_stamp(self._config.data)
         try:
             with self._log.request():
                 node = permit.read(self._log, now_ms, distrusted=self._first_permit)
+                if not rollback_guard.stored_stamp(self._log).includes(confirmed):
+                    raise NeedsNode(
+                        Sentence("the database has gone back to an earlier state: restart the node")
+                    )
                 directory = self._config.directory
                 if not has_version(directory, node.rosters) or has_version(directory, node.rosters + 1):
                     raise NeedsNode(Sentence("the reader's folder has another roster version than the node"))

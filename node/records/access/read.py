@@ -425,13 +425,13 @@ class RecordAccess:
         return True
 
     def _write(self, rows: Sequence[tuple[Record, bytes | None]]) -> None:
-        with self.database.transaction():
+        with self.database.transaction(is_visit=True):
             for access, repeated in rows:
                 self.journal.add(access, repeated)
 
     def count_unknown(self, hour: int) -> None:
         """Add 1 to this hour's stored number of refused requests that concern no known child."""
-        with self.database.transaction():
+        with self.database.transaction(is_visit=True):
             self.journal.count_unknown(hour)
 
     def _repetition_tag(self, asked: Envelope | RefusedEntry, access: Record, hour: int) -> bytes:

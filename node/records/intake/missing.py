@@ -1,4 +1,4 @@
-"""Finds the private contents that this node has lost, at its start and after a repair of its log.
+"""Finds the contents and decisions that this node has lost, at its start and after a repair of its log.
 
 Contents are missing after an older ``keys.db`` was restored, or after the log was fetched back from other
 agencies.
@@ -7,7 +7,7 @@ agencies.
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from hashlib import sha256
 
 from ledger import codec
@@ -41,6 +41,26 @@ def look_for_lost_contents(stores: Stores, own: OwnLog, contents: RecordContents
     _note_lost_requests(stores, state, rows if lost.own else [])
     if rows and not lost.entries:
         lost_keys.forget_rows(stores.database, rows)
+
+
+def look_for_lost_decisions(stores: Stores, own: OwnLog, random: Callable[[int], bytes]) -> None:
+    """Record a loss if a database is older than the last decision that the node has confirmed."""
+    if own.gate.stopped and not own.gate.has_left:
+        return  # the node answers nobody before a repair, which records the loss
+    if (lost := stores.decisions.lost()) is None:
+        return
+    state = own.sequencer.state
+    since = min(lost.day, state.hour // 24) if stores.decisions.has_keys() else 0
+    jsonlog.event("database.went_back", level=logging.ERROR)
+    stores.losses.note(
+        Loss(
+            id=random(32),
+            reason="rollback",
+            day=max(lost.day, state.hour // 24),
+            since=since,
+            place=Place(state.origin.era, state.size),
+        )
+    )
 
 
 def _note_lost_requests(stores: Stores, state: ChainState, key_rows: Sequence[int]) -> None:

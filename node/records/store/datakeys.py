@@ -121,6 +121,8 @@ class KeyStore:
         self._wrapping = wrapping
         self._random = random
         self._spare: list[DataKey] = []
+        self.newest_row: int | None = None
+        """The number of the last row of keys that this process has stored."""
         self._open_rows: dict[int, bytes] = {}
         pseudonym, identity = self._open_secrets()
         self.fingerprint = hmac.digest(pseudonym, _FINGERPRINT_LABEL, "sha256")[:FINGERPRINT_BYTES]
@@ -171,6 +173,7 @@ class KeyStore:
         """
         if count > len(self._spare):
             self._spare += self._make_rows(-(-(count - len(self._spare)) // KEYS_PER_ROW))
+            self.newest_row = self._spare[-1].number >> SLOT_BITS
         keys = self._spare[:count]
         self._spare = self._spare[count:]
         return keys
@@ -192,6 +195,10 @@ class KeyStore:
             sql = f"SELECT row_number, sealed FROM data_keys WHERE row_number IN ({marks})"
             for row, sealed in self.database.rows(sql, rows):
                 self._keep_row(row, sealed)
+
+    def has_row(self, row: int) -> bool:
+        """Return whether the database has the row of data keys with this number."""
+        return self.database.row("SELECT 1 FROM data_keys WHERE row_number = ?", (row,)) is not None
 
     def check_row(self, row: int, sealed: bytes) -> None:
         """Raise `Damaged` unless a stored row of data keys decrypts, and has this number."""
@@ -377,7 +384,7 @@ class KeyStore:
     def _unused_row(self) -> int:
         for _ in range(_DRAWS_MAX):
             row = int.from_bytes(self._random(ROW_BITS // 8), "big")
-            if self.database.row("SELECT 1 FROM data_keys WHERE row_number = ?", (row,)) is None:
+            if not self.has_row(row):
                 return row
         raise StoreError(
             "{path}: cannot create a key, because the random number generator repeats its output; check the "

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import os
-import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
@@ -38,6 +37,7 @@ from pledger.protocol.signed_request import AGE_MS_MAX
 from pledger.protocol.submission import Submission
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies, mark
 from tests.support.family_client import ask_family
+from tests.support.going_back import DatabaseCopy
 from tests.support.links import show
 from tests.support.live_objects import holders_of
 from tests.support.memory_ledger import DAY, HOUR, key, seed
@@ -424,20 +424,15 @@ def test_a_reader_notices_that_the_node_has_another_key_database(
 
 
 @pytest.mark.parametrize("name", ["database", "keys_database"])
-def test_nothing_is_shown_if_a_dump_is_restored_under_the_running_node(
-    pair: Pair, postgres: PostgresServer, name: str
-) -> None:
+def test_nothing_is_shown_if_a_dump_is_restored_under_the_running_node(pair: Pair, name: str) -> None:
     """Only the node's memory still has the family's no."""
     link = show(pair.school, pair.parent)
     stores = pair.school.node.stores
-    database = getattr(stores, name)
-    schema = database.value("SELECT current_schema()::text")
-    dump = subprocess.check_output([postgres.programs / "pg_dump", "-a", "-n", schema, database.path])
+    dump = DatabaseCopy(getattr(stores, name).path)
     pair.parent.ask("restrict", scope="showing")
     assert stores.renew_lease() and stores.renew_lease()
-    tables = ", ".join(["writer", "store_version", *database.tables()])
-    restore = f"TRUNCATE {tables};".encode() + dump
-    subprocess.check_output([postgres.programs / "psql", "-vON_ERROR_STOP=1", database.path], input=restore)
+    dump.put_back()
+    assert "subject_title" not in str(pair.ask("shown", link)), "although the permit is still valid"
     pair.now_ms += LIFE_MS
     stores.renew_lease()
     with pytest.raises(StoreError, match="replaced"):
