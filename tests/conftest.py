@@ -21,7 +21,7 @@ from tests.support.disk_failures import small_disk
 from tests.support.earlier_years import since_2024
 from tests.support.eras import era
 from tests.support.home_folder import empty_home
-from tests.support.postgres_server import place, postgres
+from tests.support.postgres_server import own_postgres, place, postgres
 from tests.support.tweetnacl import fetched_tweetnacl, with_tweetnacl, without_npm
 from tests.support.unforeseen import nothing_unforeseen, unforeseen
 
@@ -30,6 +30,7 @@ __all__ = [
     "fetched_tweetnacl",
     "nodes",
     "nothing_unforeseen",
+    "own_postgres",
     "place",
     "postgres",
     "since_2024",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping, Sequence
 
 from ledger.crypto import VerifyMany
@@ -25,6 +24,7 @@ from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
 from node.store.log_stores import LogStores
+from pledger.base import jsonlog
 
 
 class Replicas:
@@ -321,5 +321,9 @@ class Replicas:
                 self.forks.note_checkpoint(note)
         self._own.compare(who, answer)
         if note is not None:
-            with contextlib.suppress(LedgerError):  # another history: the gate is closed already
+            try:
                 self.certification.add_cosigned(note)
+            except VerificationError:
+                pass  # another history: the gate is closed already
+            except LedgerError as error:  # the peer has answered, and is not to blame
+                jsonlog.fault("cosignatures.not_stored", error)

@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 USER = "pledger"
+STANDBY = "pledger_standby"
 _FOR_TESTS = ("fsync=off", "shared_buffers=32MB")
 """Without fsync: what a killed server wrote is there, as the machine goes on."""
 START_S = 60
@@ -39,10 +40,17 @@ def find_programs() -> Path | None:
 class PostgresServer:
     """A server that a test can `kill` and `start`."""
 
-    def __init__(self, programs: Path, *, is_durable: bool = False, host: str = "") -> None:
+    def __init__(
+        self,
+        programs: Path,
+        *,
+        is_durable: bool = False,
+        host: str = "",
+        copy_of: PostgresServer | None = None,
+    ) -> None:
         """Start a new server: in memory, or with ``is_durable`` on the disk and with the usual settings.
 
-        With ``host`` it also listens at this IP address.
+        With ``host`` it also listens at this IP address. With ``copy_of`` it is a standby of that server.
         """
         memory = Path("/dev/shm")
         parent = "/var/tmp" if is_durable else memory if memory.is_dir() else None
@@ -55,6 +63,14 @@ class PostgresServer:
             known = {user.pw_name for user in pwd.getpwall()}
             self._user = "postgres" if "postgres" in known else "nobody"
             shutil.chown(self.folder, self._user)
+        if copy_of is not None:
+            source = f"host={copy_of.folder} user=admin application_name={STANDBY}"
+            copying = self._run(
+                "pg_basebackup", "-d", source, "-D", "data", "-R", "--checkpoint=fast", "--no-sync"
+            )
+            assert copying.wait() == 0, self._said
+            self.start()
+            return
         options = ["--no-sync", "--username=admin", "--auth=trust", "--encoding=UTF8", "--locale=C.UTF-8"]
         assert self._run("initdb", *options, f"--pgdata={self.folder / 'data'}").wait() == 0, self._said
         self.start()
@@ -81,7 +97,8 @@ class PostgresServer:
         end = time.monotonic() + START_S
         while True:
             try:
-                return self.query("SELECT 1")
+                self.query("SELECT 1")
+                return None
             except psycopg.OperationalError:
                 assert time.monotonic() < end, self._said
                 time.sleep(0.02)
@@ -129,12 +146,35 @@ class PostgresServer:
         stores = f'log_store = "{self.new_database()}"\nkey_store = "{self.new_database()}"\n'
         path.write_text(stores + path.read_text())
 
-    def query(self, sql: str) -> None:
-        """Run a statement as the server's administrator."""
+    def query(self, sql: str) -> list[tuple[object, ...]]:
+        """Run a statement as the server's administrator, and return its rows."""
         import psycopg
 
         with psycopg.connect(f"postgresql://admin@/postgres?host={self.folder}", autocommit=True) as admin:
-            admin.execute(sql)
+            cursor = admin.execute(sql)
+            return cursor.fetchall() if cursor.description else []
+
+    def configure(self, name: str, value: str) -> None:
+        """Change a setting of the running server."""
+        self.query(f"ALTER SYSTEM SET {name} = '{value}'")
+        self.query("SELECT pg_reload_conf()")
+
+    @contextlib.contextmanager
+    def standby(self) -> Iterator[PostgresServer]:
+        """Yield a standby called `STANDBY`. To let it fall behind, `kill` it."""
+        server = PostgresServer(self.programs, copy_of=self)
+        try:
+            yield server
+        finally:
+            server.stop()
+
+    def replace_by(self, standby: PostgresServer) -> None:
+        """Destroy this server's data, and go on at the same address with the data of a killed standby."""
+        self.kill()
+        shutil.rmtree(self.folder / "data")
+        (standby.folder / "data/standby.signal").unlink()
+        (standby.folder / "data").rename(self.folder / "data")
+        self.start()
 
     def _run(self, program: str, *words: str) -> subprocess.Popen[bytes]:
         with (self.folder / "log").open("ab") as log:
@@ -164,6 +204,14 @@ def postgres() -> Iterator[PostgresServer]:
         pytest.skip("no PostgreSQL here (apt install postgresql): nothing is tried on it")
     pytest.importorskip("psycopg", reason="psycopg is not installed: nothing is tried on PostgreSQL")
     server = PostgresServer(programs)
+    yield server
+    server.stop()
+
+
+@pytest.fixture
+def own_postgres(postgres: PostgresServer) -> Iterator[PostgresServer]:
+    """Yield a further server, which a test may reconfigure or destroy."""
+    server = PostgresServer(postgres.programs)
     yield server
     server.stop()
 

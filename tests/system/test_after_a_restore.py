@@ -40,9 +40,10 @@ from pledger.workspace.families.slips import make_certificate, make_slips
 from pledger.workspace.store.hidden import HIDDEN, SHOWN_AGAIN
 from pledger.workspace.sync.family_news import LOSS_REPORT
 from pledger.workspace.sync.node_recovery import REQUESTS
-from tests.support.agencies import Agency, Nodes, ServedNode
+from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.going_back import DatabaseCopy
 from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded
 from tests.support.postgres_server import PostgresServer
@@ -558,3 +559,17 @@ def test_staff_cannot_misuse_the_sending_again(district: District) -> None:
             session.ask(backdated)
     catch_up(district.clerk)
     assert "already" in refusal(district.clerk, "resend", again)
+
+
+def test_a_barred_parent_stays_barred_when_the_database_goes_back(district: District) -> None:
+    """The log has lost nothing, so the clerk's resending is enough, without a repair."""
+    before = DatabaseCopy(district.agency.log_path)
+    district.bar_father()
+    district.node.stop()
+    before.put_back()
+    district.serve()
+    assert district.father.ask("see")["waits"]
+    wait_for(district.waiting_schools, "the doctor to name the school")
+    catch_up(district.clerk)
+    assert district.father.ask("see")["ended"]
+    assert not district.waiting_schools()

@@ -89,7 +89,7 @@ def secret_lines(config: Config, report: TheftReport) -> Iterator[str]:
         commands.folder,
     )
     if config.log_store:
-        yield say("Change the passwords of both databases, in PostgreSQL and in ~/.pgpass.")
+        yield say("Change the passwords of both databases, in PostgreSQL and in ~pledger/.pgpass.")
     if len(report.dropped_registrars) > 1:
         yield say(
             "All registrar keys are replaced. To bring back a key that was never on this server: pledger "

@@ -204,3 +204,24 @@ def is_open(port: int) -> bool:
     with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
         return True
     return False
+
+
+@pytest.mark.parametrize("are_files_left", [True, False])
+def test_the_doctor_names_an_old_node_toml(
+    agency: Agency, postgres: PostgresServer, are_files_left: bool
+) -> None:
+    """The database is intact, so a restore or a repair would only do harm."""
+    settings = agency.directory / "node.toml"
+    old = settings.read_text()
+    log, keys = postgres.new_database(), postgres.new_database()
+    copy_stores(agency.config(), log, keys, lambda *_: None)
+    settings.write_text(old)
+    if not are_files_left:
+        agency.log_path.unlink()
+        with pytest.raises(StoreError, match="may be an old copy"):
+            agency.node()
+    [finding] = ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
+    assert finding["state"] == "settings"
+    assert f"last used {log}" in finding["text"]
+    settings.write_text(f'log_store = "{log}"\nkey_store = "{keys}"\n{old}')
+    assert held(agency)[-1] == ("log", 3)

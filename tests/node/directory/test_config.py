@@ -64,7 +64,7 @@ def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
         "postgresql://node?host=@db/log?sslkey=/tmp/library.so:key",
         "postgresql://db/log?service=mine",
     ):
-        assert "goes into ~/.pgpass" in refused(toml(**places | {"log_store": f'"{address}"'}))
+        assert "goes into ~pledger/.pgpass" in refused(toml(**places | {"log_store": f'"{address}"'}))
 
 
 @pytest.mark.parametrize(

@@ -192,3 +192,12 @@ def test_a_database_without_a_language_keeps_texts(postgres: PostgresServer) -> 
         Lease(database, "ärztin")
         assert lease.holder(database) == "ärztin"
         assert database.tables()["lease"][:4] == ["id", "token", "holder", "identifier"]
+
+
+def test_each_use_of_a_lost_connection_repeats_the_servers_words(postgres: PostgresServer) -> None:
+    """The heartbeat takes the first error for "not ready", and goes on to withdraw the permit."""
+    with open_database(postgres.new_database(), ()) as database:
+        postgres.query(f"SELECT pg_terminate_backend({database.value('SELECT pg_backend_pid()')}, 60000)")
+        for use in (database.rows, database.write):
+            with pytest.raises(StoreError, match="due to administrator command"):
+                use("SELECT 1")

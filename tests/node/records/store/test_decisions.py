@@ -17,7 +17,6 @@ from tests.support.going_back import DatabaseCopy
 from tests.support.links import show
 from tests.support.memory_ledger import DAY
 from tests.support.postgres_server import PostgresServer
-from tests.support.resending import say_resent
 from tests.support.school import ANNA, Parent, School, Staff, end_slip, key_record, new_school, parent
 
 __all__ = ["parent"]
@@ -79,16 +78,6 @@ def test_a_lost_decision_pauses_the_school(school: School, parent: Parent, decis
     school.restart()
     [loss] = school.node.stores.losses.all()
     assert (loss.reason, loss.since, loss.day) == ("rollback", DAY, DAY)
-
-
-def test_the_wait_ends_with_the_resending_and_needs_no_repair(school: School, parent: Parent) -> None:
-    before = copy_log(school)
-    parent.ask("restrict", scope="showing")
-    go_back(school, before)
-    assert parent.see()["waits"]
-    for name in ("clerk", "colleague"):
-        say_resent(Staff(school.agency, school.node, name))
-    assert not parent.see().get("waits")
 
 
 def test_an_append_keeps_the_stamp_in_the_guard(school: School, parent: Parent) -> None:
