@@ -126,16 +126,16 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
             disk.opened(self)
 
     @contextlib.contextmanager
-    def stepped(self: SqliteDatabase) -> Iterator[None]:
+    def stepped(self: SqliteDatabase, *, is_visit: bool = False) -> Iterator[None]:
         disk = disk_of(self.path)
         if disk is None:
-            with transaction(self):
+            with transaction(self, is_visit=is_visit):
                 yield
             return
         disk.step("begin")
         wal = self.path.with_name(f"{self.path.name}-wal")
         wal_bytes = wal.stat().st_size if wal.exists() else 0
-        with transaction(self):
+        with transaction(self, is_visit=is_visit):
             yield
             disk.step("commit")
         disk.committed(self.path, wal_bytes)
