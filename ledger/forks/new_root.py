@@ -89,7 +89,7 @@ class Inheritance:
             urls=self._confirmed.urls,
             void_from=void_from,
         )
-        revokes = {revoke.key: revoke for revoke in (*terms.revokes, *self._revokes(card))}
+        revokes = {revoke.key: revoke for revoke in (*terms.revokes, *self.revokes(card))}
         return replace(terms, card=card, revokes=tuple(revokes.values()))
 
     def _system_keys(self, card: Card) -> tuple[bytes, ...]:
@@ -98,7 +98,7 @@ class Inheritance:
         own = (key for key in earlier if key in self._confirmed.system_keys and key not in self._kept.revoked)
         return tuple(dict.fromkeys((card.system_keys[0], *own)))[:KEYS_MAX]
 
-    def _revokes(self, card: Card) -> Iterator[Revoke]:
+    def revokes(self, card: Card) -> Iterator[Revoke]:
         """Yield a revocation for each staff key whose unconfirmed rights ``card`` cannot declare void.
 
         A key that a thief has admitted is suspect from the start, even if the owner has renewed its rights

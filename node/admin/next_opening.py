@@ -17,6 +17,7 @@ from ledger.forks.branches import START
 from ledger.forks.new_root import Confirmed, registrars_of
 from ledger.forks.reasons import ROOT_CHANGED
 from ledger.forks.repair import OpeningPlan, choose_closes
+from ledger.governance.authorization import PlacedCard
 from ledger.governance.events import CARDS_MAX
 from ledger.governance.roster import LogEnd, Roster
 from ledger.origin import Head, Origin
@@ -27,8 +28,8 @@ from node.service.agency_files import AgencyFiles
 from node.store.connect import is_begun
 from node.witness.cosignature_history import CosignatureHistory
 
-CARDS_SPARE = CARDS_MAX // 10
-"""Numbers of cards that must be left after the repair. With none, it would be the log's last repair."""
+SPARE_SHARE = 0.1
+"""Share of the unused card numbers that a root key must leave to the next, so that it can repair again."""
 
 
 def try_next_openings(config: Config, draft: Roster, hour: int) -> dict[str, int]:
@@ -97,10 +98,7 @@ class _Trial:
 
     def _plan(self, end: Head, closes: Sequence[Head]) -> OpeningPlan:
         start = self._history.logs.open_era(self._origin, end)
-        if len(start.authority.cards) >= CARDS_MAX - CARDS_SPARE:
-            raise Conflict(
-                "it has used {used} of its {most} cards", used=len(start.authority.cards), most=CARDS_MAX
-            )
+        _check_spare_cards(start.authority.cards)
         ends = {self._origin.agency: LogEnd(head=end, next_era=self._origin.era)}
         draft = replace(self._history.rosters()[-1], final_heads=ends)  # or it would allow only its own end
         rosters = {**start.authority.rosters, draft.hash: draft}
@@ -111,3 +109,9 @@ class _Trial:
             confirmed=Confirmed(urls=(), named_registrars=registrars_of(start.authority)),
         )
         return repair.plan_from(self._history, start, closes, self._hour, changes)
+
+
+def _check_spare_cards(cards: Sequence[PlacedCard]) -> None:
+    by_earlier_keys = sum(placed.author != cards[-1].author for placed in cards)
+    if CARDS_MAX - len(cards) < int(SPARE_SHARE * (CARDS_MAX - by_earlier_keys)):
+        raise Conflict("it has used {used} of its {most} cards", used=len(cards), most=CARDS_MAX)

@@ -125,7 +125,11 @@ def review_registrars(config: Config, decision: EraDecision, *, asks: bool) -> E
     )
     if decision.drops_other_registrars or not (asks and output.is_attended()):
         return decision
-    own = [key for key in in_doubt if output.ask_yes(say("Did your agency appoint {key}?", key.hex()))]
+    own = [
+        key
+        for key in in_doubt
+        if output.ask_yes(say("Is {key} your own registrar, and has its key never been stolen?", key.hex()))
+    ]
     return replace(decision, registrars=[*decision.registrars, *own], drops_other_registrars=True)
 
 

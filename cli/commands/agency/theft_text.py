@@ -63,7 +63,8 @@ def grant_lines(config: Config, report: TheftReport) -> Iterator[str]:
 
 
 def new_root_lines(config: Config, report: TheftReport) -> Iterator[str]:
-    """Yield what the first era of a new root key has ended, although it may have been the agency's own."""
+    """Yield what remains to be done after the first repair with a new root key."""
+    yield say("Make a backup soon: the older ones do not know the new root key.")
     if report.dropped_urls:
         yield say(
             "The new card has only the address in node.toml, and no longer {urls}. To publish more "
@@ -120,6 +121,8 @@ def _root_key_lines(config: Config, report: TheftReport) -> Iterator[str]:
             path=path,
             dir=folder,
         )
+    if report.has_new_root:
+        return
     if not report.root_files:
         yield say(
             "The root key is not in the node's folder. If it was on this server, the thief can undo this "

@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from cli.terminal import output
-from ledger.governance.events import CARDS_MAX, Revoke, format_governance
+from ledger.governance.events import Revoke, format_governance
 from node.admin import log_ends, next_opening
+from node.directory.opening_file import SignedRepair, format_repair, read_repair
 from node.service.agency_files import card_in_force
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
@@ -19,7 +20,16 @@ from pledger.protocol.procedures import fetch_json
 from pledger.protocol.submission import Submission
 from tests.support.agencies import Agency, Nodes
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import accept, answer_to, ask, founded, public, say, write_secret
+from tests.support.operator_commands import (
+    accept,
+    answer_to,
+    ask,
+    founded,
+    grant_by_command,
+    public,
+    say,
+    write_secret,
+)
 from tests.support.rest import at_rest
 
 pytestmark = pytest.mark.slow
@@ -165,6 +175,9 @@ def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_aga
     signed = theft.folder / "era.entry"
     say(*theft.repair, "-o", draft)
     screen = say("agency", "sign", draft, "--dir", owner.directory, "-o", signed, "--registrar", OWN.hex())
+    stripped = theft.folder / "stripped.entry"
+    stripped.write_bytes(format_repair(SignedRepair(read_repair(signed).opening)))
+    assert "lacks revocations" in say("agency", "post", stripped, "--dir", owner.directory, code=2)
     say("agency", "post", signed, "--dir", owner.directory)
     theft.nodes.serve(owner)
     theft.check_healed()
@@ -187,7 +200,7 @@ def test_nobody_votes_for_an_end_that_cannot_be_continued(
     owner = theft.owner
     size = owner.status()["size"]
     if harm == "uses up the cards":
-        monkeypatch.setattr(next_opening, "CARDS_SPARE", CARDS_MAX - 2)
+        monkeypatch.setattr(next_opening, "SPARE_SHARE", 0.999)
         theft.post_card()
     else:
         revoke = Revoke(key=key("root 2").public_key, suspect_from=None)
@@ -241,3 +254,28 @@ def test_an_interrupted_repair_remembers_that_the_nodes_keys_were_stolen_too(the
     said = say(*theft.repair, "--yes")
     assert "Change the node's passphrase" in said
     assert "their holders need new keys" in said
+
+
+def test_a_cut_brings_back_no_registrar_whom_the_owner_has_replaced(theft: Theft) -> None:
+    owner = theft.owner
+    stolen_at = owner.status()["size"]
+    accept(owner, owner.grant("friend"))
+    here = ("--dir", owner.directory, "--root-key", owner.directory / "keys" / "root.key")
+    say("agency", "card", "--rotate", "registrar", "--void-from", f"1:{stolen_at}", *here)
+    grant_by_command(owner, "teacher")
+    theft.vote("--last-era", f"district=1:{stolen_at + 1}")
+    say(*theft.repair, "--yes")
+    theft.check_healed()
+    assert "author.unknown" in theft.refusal(owner.grant("forger"))
+    assert "void" in theft.refusal(owner.enrol("x", by="friend"))
+    accept(owner, owner.enrol("y", by="teacher"))
+
+
+def test_a_registrar_whose_grants_lie_beyond_the_cut_is_not_dropped_unasked(theft: Theft) -> None:
+    owner = theft.owner
+    theft.post_card(registrar_keys=(OWN, DEPUTY))
+    size = owner.status()["size"]
+    accept(owner, owner.grant("teacher", by="deputy"))
+    theft.vote("--last-era", f"district=1:{size}")
+    assert "--drop-other-registrars" in say(*theft.repair, "--yes", code=2)
+    assert ask(*theft.repair, "--yes", "--registrar", DEPUTY.hex())["rejected"] == 0
