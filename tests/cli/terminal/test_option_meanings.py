@@ -32,6 +32,7 @@ MEANINGS = {
     "--output": "write",
     "--reason": "why|reason",
     "--record-schema": "kinds of records",
+    "--registrar": "confirm a registrar's public key",
     "--remove": "^(remove|stop) ",
     "--role": "role in the record schema",
     "--root-key": "root key|sign the card with this key",
