@@ -16,6 +16,7 @@ from node.store import rollback_guard
 from tests.support.going_back import DatabaseCopy
 from tests.support.links import show
 from tests.support.memory_ledger import DAY
+from tests.support.operator_commands import say, write_secret
 from tests.support.postgres_server import PostgresServer
 from tests.support.school import ANNA, Parent, School, Staff, end_slip, key_record, new_school, parent
 
@@ -150,4 +151,17 @@ def test_a_running_node_does_not_cover_up_a_loss(school: School, parent: Parent)
     before.put_back()
     assert parent.ask("restrict", scope="showing") == "node.store"
     school.restart()
+    assert losses(school) == ["rollback"]
+
+
+def test_a_database_that_has_lost_an_entry_too_is_not_called_a_restored_backup(school: School) -> None:
+    before = copy_log(school)
+    school.take(school.agency.enrol("vera"))
+    go_back(school, before)
+    school.node.close()
+    root = school.agency.directory / "keys" / "root.key"
+    write_secret(root, f"{school.agency.name} root", "root")
+    say("repair", "--dir", school.agency.directory, "--yes")
+    school.node = school.agency.node()
+    school.node.eras.open_waiting_era()
     assert losses(school) == ["rollback"]
