@@ -223,5 +223,6 @@ def test_the_doctor_names_an_old_node_toml(
     [finding] = ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
     assert finding["state"] == "settings"
     assert f"last used {log}" in finding["text"]
+    ask("repair", "--dry-run", "--dir", agency.directory, code=2)
     settings.write_text(f'log_store = "{log}"\nkey_store = "{keys}"\n{old}')
     assert held(agency)[-1] == ("log", 3)
