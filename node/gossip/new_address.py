@@ -26,6 +26,7 @@ from node.turns import RunInDbThread
 from pledger.base import jsonlog
 from pledger.base.failures import contained
 from pledger.protocol.environment import Environment
+from pledger.protocol.heads import HeadRow
 from pledger.protocol.messages import Unreachable
 from pledger.protocol.procedures import fetch_head_list, post_card
 
@@ -126,7 +127,16 @@ class AddressExchange:
         heads = await self._client.drive(agency, lambda: fetch_head_list(None, 0))
         assert heads is not None, "a request without a digest is never answered with 304"
         rows = (row for row in heads.rows if row.agency == self._own.origin.agency and row.size)
-        return max((Place(row.era, row.size) for row in rows), default=Place(1, 0))
+        own = await self._env.run_in_db_thread(lambda: list(filter(self._may_be_own, rows)))
+        return max((Place(row.era, row.size) for row in own), default=Place(1, 0))
+
+    def _may_be_own(self, row: HeadRow) -> bool:
+        """Return False for a rival or later era. Nodes still list a thief's eras after the vote."""
+        state = self._own.sequencer.state
+        if row.era < state.origin.era or self._own.gate.stopped:  # a stopped node may lack part of its log
+            return True
+        is_within = row.era == state.origin.era and row.size <= state.size
+        return is_within and row.root == self._stores.root_at(state.origin, row.size)
 
     def _card_entry(self, placed: PlacedCard) -> bytes:
         leaf = self._stores.histories.leaf(self._own.origin, placed.place)
