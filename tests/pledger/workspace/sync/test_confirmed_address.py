@@ -7,12 +7,14 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from ledger import codec
 from ledger.governance.quorum import format_card_entries
-from node.admin.cards import read_entry_file
+from node.admin.cards import next_card, read_entry_file
+from node.service.agency_files import card_in_force
 from pledger.client.http_exchange import exchange, open_session
 from pledger.protocol.messages import Request, Response, Unreachable
 from tests.support.agencies import DEADLINE_S, Nodes, wait_for
@@ -135,6 +137,19 @@ def test_a_thief_who_relays_and_changes_the_key_later_gets_nothing(
     assert f"now uses {town.district.url}" in clerk.type("outbox", "send").stderr
     assert clerk.states() == ["accepted"] * 2
     assert thief.uploads == []
+
+
+def test_a_thief_cannot_bring_back_a_replaced_sealing_key(town: Town) -> None:
+    """He may have stolen it. The node still holds it, and would show it at the confirmed address."""
+    district = town.district
+    stolen = card_in_force(district.config()).card.sealing_key
+    replace_sealing_key(town)
+    with mock.patch("node.admin.cards.next_card") as thiefs_program:
+        thiefs_program.side_effect = lambda before, _, changes: next_card(
+            before, {"sealing": stolen}, changes
+        )
+        entry = signed_card(district.directory, "--url", "http://127.0.0.1:1")
+    assert "was replaced" in ask("agency", "post", entry, "--dir", district.directory, code=5)["text"]
 
 
 def test_neither_an_upgrade_nor_a_restore_confirms_an_address(town: Town, clerk: Clerk, thief: Thief) -> None:
