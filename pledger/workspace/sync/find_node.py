@@ -39,15 +39,15 @@ def keep_cards(workspace: WorkspaceFolder, cards: Cards) -> None:
             write_note(database, _CARDS, cards.raw.hex())
 
 
-def start_search(workspace: WorkspaceFolder, now_s: int) -> bool:
+def start_search(workspace: WorkspaceFolder, now_s: int, note: str = _SEARCHED) -> bool:
     """Return whether `PAUSE_S` have passed since the last search for the node.
 
-    If so, store the current time as that of the last search.
+    If so, store the current time as that of the last search. Each kind of search has its own ``note``.
     """
-    if 0 <= now_s - int(_note(workspace, _SEARCHED) or 0) < PAUSE_S:
+    if 0 <= now_s - int(_note(workspace, note) or 0) < PAUSE_S:
         return False
     with writing(workspace.database_path) as database:
-        write_note(database, _SEARCHED, str(now_s))
+        write_note(database, note, str(now_s))
     return True
 
 

@@ -57,7 +57,9 @@ class Thief:
         self.town = town
         self.url = ""
         self.uploads: list[bytes] = []
+        self.is_hiding = False
         self._cards: list[object] = []
+        self._relayed: list[object] = []
 
     async def answer(self, request: Request) -> Response:
         if request.path in ("/v1/entries", "/v1/requests"):
@@ -66,9 +68,9 @@ class Thief:
             response = await exchange(session, self.town.district.url, request)
         if request.path != "/v1/cards":
             return response
-        return replace(
-            response, body=codec.encode([*codec.decode(response.body, bytes_max=1 << 20), *self._cards])
-        )
+        if not self.is_hiding:
+            self._relayed = codec.decode(response.body, bytes_max=1 << 20)
+        return replace(response, body=codec.encode([*self._relayed, *self._cards]))
 
     def show_own_key(self, *changes: str) -> Path:
         """Sign a card with a sealing key that only the thief has, and show it at his address."""
@@ -195,3 +197,13 @@ def test_the_office_asks_for_a_telephone_call_and_takes_the_address(town: Town, 
         office.follow("Change the address")
         assert UNCONFIRMED not in office.press("Connect", url=town.district.url)
     import_award(clerk, code=0)
+
+
+def test_a_thief_cannot_hide_a_new_key_by_showing_old_cards(town: Town, clerk: Clerk, thief: Thief) -> None:
+    """He may have stolen the old sealing key too."""
+    stolen = clerk.workspace.settings.sealing_key
+    thief.is_hiding = True
+    replace_sealing_key(town, "--url", town.district.url)
+    thief.uploads.clear()
+    import_award(clerk, code=0)
+    assert (len(thief.uploads), clerk.workspace.settings.sealing_key == stolen) == (0, False)
