@@ -113,10 +113,13 @@ class Dossier:
 
     @cached_property
     def last_entries(self) -> tuple[bytes, ...]:
-        """The ids of the last entries of the liar's log, and of a few of his branches."""
-        return tuple(
-            dict.fromkeys(state.entry_id for state in (*self.end.eras(), *self.held[:4]) if state.entry_id)
-        )
+        """The ids of the last entries of the liar's log, and of a few of his branches.
+
+        Invalid entries of the log are left out: an excerpt that shows one is rightly refused as a whole.
+        """
+        invalid = {entry_id for entry_id, state in self.logged.items() if not state.is_valid}
+        last = (state.entry_id for state in (*self.end.eras(), *self.held[:4]))
+        return tuple(dict.fromkeys(entry_id for entry_id in last if entry_id and entry_id not in invalid))
 
     def may_doubt(self, logged: State, ledger: TrustedSource) -> bool:
         """Return whether an entry's key is reported stolen, or the log's last roster version has retired."""
