@@ -4,25 +4,39 @@ from __future__ import annotations
 
 import os
 import shutil
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
+from pathlib import Path
 
+from ledger.errors import LedgerError
+from node.directory.config import load_config
 from tests.drill import root_thief
+from tests.drill.families import Families
 from tests.drill.operators import Interrupted, Operators
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.drill.server import Server
+from tests.drill.visitors import Visitors
+from tests.support.going_back import DatabaseCopy
+from tests.support.postgres_server import PostgresServer, find_programs
 
 
 class Drill:
     """Each public method is a step. An accident that needs a working node first waits for the remedy."""
 
-    def __init__(self, region: Region) -> None:
+    def __init__(self, region: Region, families: Families) -> None:
         self.region = region
-        self.operators = Operators(region)
+        self.visitors = Visitors(families)
+        self.operators = Operators(region, self.visitors.check_nothing_leaks)
         self.district = region.district
         self.unmended = list[str]()
         """The accidents since all was last well."""
         self.commands = dict[tuple[str, ...], int]()
         """How many commands the operators have typed, by the accidents that they had to mend together."""
+        self._families = families
+        self._postgres = dict[str, PostgresServer]()
+        """The server of each of the district's databases, by its address."""
+        self._go_back: Callable[[], None] | None = None
 
     # The remedy
 
@@ -54,7 +68,60 @@ class Drill:
         self.district.power_off()
         self.district.systemctl("start")
 
+    def families(self, seed: int) -> None:
+        self._families.act(seed)
+
+    def families_say_no(self) -> None:
+        self._families.say_no()
+
+    # Preparations
+
+    def postgres(self) -> None:
+        """The operator moves each database to a server of its own, as the manual says."""
+        programs = find_programs()
+        assert programs is not None, "no PostgreSQL here (apt install postgresql)"
+        command = "pledger node store copy"
+        for option in ("--log-store", "--key-store"):
+            server = PostgresServer(programs)
+            self.region.callback(server.stop)
+            address = server.new_database()
+            self._postgres[address] = server
+            command += f" {option} '{address}'"
+        self.district.systemctl("stop")
+        assert self.district.type(command).code == 0
+        self.district.systemctl("start")
+        self.region.wait_for_rest()
+
+    def log_copied(self) -> None:
+        """This is the moment to which `database_goes_back` takes the log's database."""
+        self._need_health()
+        self._copy(load_config(self.district.directory).log_database)
+
+    def keys_copied(self) -> None:
+        """The same for the key database. The reboot discards the spare keys, so new ones will be lost."""
+        self._need_health()
+        self._copy(load_config(self.district.directory).keys_database)
+        self.reboot()
+
     # Accidents
+
+    def database_goes_back(self) -> None:
+        """The folder stays. SQLite goes back at a start, and PostgreSQL fails over under the running node."""
+        assert self._go_back is not None, "log_copied or keys_copied must come first"
+        self._go_back()
+        self._go_back = None
+        self.region.was_rolled_back = True
+
+    def killed_in_decision(self, operations: int) -> None:
+        """The node has stored a family's link, and is killed while it writes the rollback guard."""
+        self._need_health()
+        self.district.light_fuse("node", operations)
+        with suppress(LedgerError):
+            self._families.make_link(self._families.all[0])
+        self.district.remove_fuses()
+        self.region.pause()
+        self.district.systemctl("start")
+        self.visitors.check_wanted_work()
 
     def dead_disk(self) -> None:
         _lose_disk(self.district)
@@ -76,6 +143,7 @@ class Drill:
     def snapshot_put_back(self, name: str = "snapshot") -> None:
         self.dead_disk()
         shutil.copytree(self.region.folder / name, self.district.directory.parent, dirs_exist_ok=True)
+        self._families.note_snapshot()
         self.region.was_rolled_back = True
 
     def snapshot_put_back_and_boot(self) -> None:
@@ -199,6 +267,20 @@ class Drill:
 
     def killed_node(self, operations: int) -> None:
         self.district.light_fuse("node", operations)
+
+    def _copy(self, place: Path | str) -> None:
+        if isinstance(place, Path):
+            self._go_back = partial(self._start_with, DatabaseCopy(place))
+        else:
+            primary = self._postgres[place]
+            lagging = self.region.enter_context(primary.standby())
+            lagging.kill()
+            self._go_back = partial(primary.replace_by, lagging)
+
+    def _start_with(self, copy: DatabaseCopy) -> None:
+        self.district.power_off()
+        copy.put_back()
+        self.district.systemctl("start")
 
     def _tempt_clerks(self) -> None:
         """Let the clerks' computers look for the node, while a thief's node lacks their records."""

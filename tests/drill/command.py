@@ -46,6 +46,9 @@ def _summary(outcomes: Sequence[Outcome]) -> Iterator[str]:
     yield "Left to a person, and in how many sequences:"
     decisions = Counter(decision for outcome in outcomes for decision in outcome.decisions)
     yield from (f"{count:5} {decision}" for decision, count in decisions.most_common())
+    yield "Accidents that undid a withdrawal and that nobody could notice, and in how many sequences:"
+    unnoticed = Counter(accident for outcome in outcomes for accident in outcome.unnoticed)
+    yield from (f"{count:5} {accident}" for accident, count in unnoticed.most_common())
     yield "Most commands and edits of all operators together, without the doctor:"
     most = Counter[str]()
     for outcome in outcomes:

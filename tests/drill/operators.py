@@ -12,7 +12,7 @@ import re
 import shlex
 import time
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
@@ -57,6 +57,8 @@ class Operators:
     """Follows printed advice, and keeps account of commands and decisions."""
 
     region: Region
+    meanwhile: Callable[[], None] = lambda: None
+    """What other people do before each piece of advice is followed."""
     intentions: dict[str, bool] = field(default_factory=dict)
     """What the district's operator types unasked, from the manual, and whether again until it succeeds."""
     typed: list[str] = field(default_factory=list)
@@ -88,6 +90,7 @@ class Operators:
         idle_s = 0.0
         while True:
             self._settle()
+            self.meanwhile()
             if self._follow_intention() or any(map(self._follow_doctor, self.region.machines)):
                 has_worked = False
                 idle_s = 0

@@ -6,10 +6,8 @@ import json
 
 from node.directory.config import load_config
 from node.service.agency_files import AgencyFiles, card_in_force
-from tests.drill.region import Region, accepted_marks, send_to
+from tests.drill.region import PUPILS, Region, accepted_marks, send_to
 from tests.support.clerks import Clerk
-
-PUPILS = ("7a-01", "7a-02")
 
 
 def check_end(region: Region) -> None:

@@ -6,7 +6,7 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
@@ -32,6 +32,7 @@ from tests.support.pupil_changes import at_work
 from tests.support.staff_workspace import UNIT
 
 NAMES = ("district", "sport", "centre", "exams")
+PUPILS = ("7a-01", "7a-02", "7b-01")
 RIGHTS = "--role clerk --school school-1 --title Oakfield --kinds all --since 2024-01-01 --until 2099-01-01"
 INTERVAL_S = 0.5
 """How often the nodes publish and pull, and how often the drill looks at them."""
@@ -97,7 +98,14 @@ class Region(ExitStack):
         for line in text.replace(str(self.folder), "").splitlines():
             self.transcript.append(f"{time.monotonic() - self._began_s:5.1f} {line}")
 
-    def found(self, agencies: int, *, has_tls: bool = False, has_fresh_processes: bool = False) -> None:
+    def found(
+        self,
+        agencies: int,
+        *,
+        has_tls: bool = False,
+        has_fresh_processes: bool = False,
+        before_backups: Callable[[], None] = lambda: None,
+    ) -> None:
         """Start the nodes, and give the district two clerks, a class with marks, a backup and snapshots."""
         authority = self._new_authority() if has_tls else None
         for name, port in zip(NAMES, free_ports(agencies), strict=False):
@@ -125,6 +133,7 @@ class Region(ExitStack):
         first = self.hire()
         self.clerk_types(first, "import", first.file("class.csv", ROSTER), *NOTICE, "--yes")
         assert self.record(self.hire())
+        before_backups()
         self.wait_for_rest()
         self._take_snapshot("early snapshot")
         for server in self.servers[:2]:

@@ -10,6 +10,7 @@ from pathlib import Path
 from random import Random
 
 from tests.drill.accidents import Drill
+from tests.drill.families import Families
 from tests.drill.oracle import check_end
 from tests.drill.region import Region
 
@@ -39,7 +40,26 @@ ACCIDENTS = (
     "lost_laptop",
     "expired_certificate",
     "restore_beside",
+    "database_goes_back",
+    "killed_in_decision",
 )
+HARMLESS = (
+    *KILLS,
+    *OF_PARTNERS,
+    "killed_in_decision",
+    "lost_answer",
+    "lost_laptop",
+    "expired_certificate",
+    "restore_beside",
+    "new_address",
+    "address_in_settings",
+    "all_addresses",
+)
+"""The accidents in which the district loses nothing, so that they must pause nothing."""
+ON_POSTGRES = {*HARMLESS, "database_goes_back", "dead_disk", "backup_cut_short"} - {"restore_beside"}
+"""The other accidents copy or delete the databases together with the folder."""
+GUARD_OPERATIONS = 2
+"""The rollback guard is renamed, and then its folder is synced."""
 RESTORE_OPERATIONS = 50
 SIGNING_OPERATIONS = 6
 """About how many file operations a restore or the cure of a theft takes, and how many a repair."""
@@ -50,9 +70,11 @@ def draw_sequence(seed: int) -> str:
     random = Random(seed)
     agencies = random.randint(1, 4)
     accidents = list[str]()
-    steps = list[str]()
+    has_postgres = random.random() < 0.25
+    steps = ["postgres"] if has_postgres else []
     for _ in range(random.randint(2, 3)):
-        accident = random.choice(_possible(agencies, accidents))
+        possible = _possible(agencies, accidents)
+        accident = random.choice([name for name in possible if name in ON_POSTGRES or not has_postgres])
         if accident in KILLS:
             is_long = accident == "killed_command" and accidents[-1] in (*RESTORES, "stolen_folder")
             operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
@@ -62,9 +84,20 @@ def draw_sequence(seed: int) -> str:
                 steps.append("remedy")
             elif accidents:
                 steps += random.choice([[], [f"remedy:{random.randint(1, 2)}"], ["remedy"]])
-            steps += [*random.sample(WORK, random.randint(0, 2)), accident]
+            steps += _work_before(accident, random)
+            is_counted = accident == "killed_in_decision"
+            steps.append(f"{accident}:{random.randrange(GUARD_OPERATIONS)}" if is_counted else accident)
         accidents.append(accident)
     return " ".join([str(agencies), *steps])
+
+
+def _work_before(accident: str, random: Random) -> list[str]:
+    families = "families_say_no" if random.random() < 0.2 else f"families:{random.randrange(1000)}"
+    work = [*random.sample(WORK, random.randint(0, 2)), families]
+    random.shuffle(work)
+    if accident == "database_goes_back":
+        work.insert(random.randint(0, work.index(families)), random.choice(["log_copied", "keys_copied"]))
+    return work
 
 
 def _possible(agencies: int, before: Sequence[str]) -> list[str]:
@@ -81,6 +114,7 @@ def _possible(agencies: int, before: Sequence[str]) -> list[str]:
     if agencies == 1 and set(before) & set(ROOT_THEFTS):  # only the lost folder would have the vote
         impossible.update((*RESTORES, *(name for name in SIGNINGS if "snapshot" in name)))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
+    possible += 5 * ["database_goes_back"]  # it stands for two databases in two stores
     if before and before[-1] in (*RESTORES, *SIGNINGS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
     elif before and before[-1] in ROOT_THEFTS:
@@ -97,6 +131,7 @@ class Outcome:
     decisions: set[str]
     commands: Mapping[tuple[str, ...], int]
     kills: int
+    unnoticed: set[str]
 
 
 def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
@@ -104,11 +139,20 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
     failure = ""
     with tempfile.TemporaryDirectory(prefix="drill-") as folder, Region(Path(folder)) as region:
         has_tls = "expired_certificate" in steps
-        region.found(int(agencies), has_tls=has_tls, has_fresh_processes=has_fresh_processes)
-        drill = Drill(region)
+        families = Families(region)
+        has_families = any(step.startswith(("families", "killed_in_decision")) for step in steps)
+        region.found(
+            int(agencies),
+            has_tls=has_tls,
+            has_fresh_processes=has_fresh_processes,
+            before_backups=families.begin if has_families else lambda: None,
+        )
+        drill = Drill(region, families)
         try:
             for step in (*steps, "remedy"):
                 _take_step(drill, step)
+                _visit(drill, families)
+            drill.visitors.check_end()
             check_end(region)
         except Exception as error:  # noqa: BLE001 - any error is the outcome of the drill
             failure = f"{type(error).__name__}: {error}".partition("\n")[0]
@@ -119,6 +163,7 @@ def play(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
         decisions=drill.operators.decisions,
         commands=drill.commands,
         kills=region.district.kills,
+        unnoticed=drill.visitors.unnoticed,
     )
 
 
@@ -128,3 +173,11 @@ def _take_step(drill: Drill, step: str) -> None:
     getattr(drill, name)(*map(int, numbers))
     if name in ACCIDENTS:
         drill.unmended.append(name)
+
+
+def _visit(drill: Drill, families: Families) -> None:
+    if not drill.unmended:
+        drill.visitors.check_wanted_work()
+    elif not set(drill.unmended) <= set(HARMLESS):
+        families.expect_loss()
+    drill.visitors.check_nothing_leaks()

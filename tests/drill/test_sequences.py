@@ -24,7 +24,7 @@ def mended(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
 
 def test_the_seeds_draw_every_accident_and_every_size() -> None:
     drawn = {step.partition(":")[0] for seed in range(200) for step in draw_sequence(seed).split()}
-    assert drawn >= {*ACCIDENTS, *"1234"}
+    assert drawn >= {*ACCIDENTS, *"1234", "families", "postgres", "log_copied", "keys_copied"}
 
 
 def test_commands_are_read_with_their_conditions() -> None:
@@ -45,6 +45,22 @@ def test_three_commands_are_enough(sequence: str) -> None:
 @pytest.mark.parametrize("sequence", ["2 thiefs_card", "3 thiefs_era_and_stop"])
 def test_the_advice_shuts_out_the_thief_of_a_root_key(sequence: str) -> None:
     mended(sequence)
+
+
+@pytest.mark.slow
+def test_a_kill_pauses_nothing_and_an_older_database_undoes_no_withdrawal() -> None:
+    outcome = mended("1 killed_in_decision:0 log_copied families_say_no database_goes_back")
+    assert "in vain" not in outcome.transcript
+    assert "the family has confirmed: link" in outcome.transcript
+    assert "the clerk has confirmed: certificate" in outcome.transcript
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.usefixtures("postgres")
+def test_a_failover_of_the_key_database_undoes_no_withdrawal() -> None:
+    outcome = mended("1 postgres keys_copied families_say_no database_goes_back")
+    assert "the family has confirmed: link" in outcome.transcript
 
 
 @pytest.mark.slow

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
+from functools import partial
 from typing import Any
 
 from cli.terminal.options import now
 from ledger.crypto import SigningKey
+from ledger.errors import MissingData
 from ledger.json_reader import Json
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.slip import draw_digits, family_key, slip_key
 from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import Procedure
 from pledger.protocol.procedures import fetch_json
 from pledger.protocol.signed_request import Asker
 from pledger.workspace.families.forms import consent_text
@@ -37,17 +40,8 @@ class HeldSlip:
         self, name: str, arguments: Mapping[str, Any] | None = None, signer: SigningKey | None = None
     ) -> dict[str, Any]:
         """Return the node's answer to a request, signed by the family's key or by ``signer``."""
-        with HttpClient(self.url) as client:
-            status = client.run(fetch_json("/v1/status"))
-            asker = Asker(
-                signer=signer or family_key(self.seed, self.digits),
-                ledger_id=bytes.fromhex(status["ledger_id"]),
-                agency=status["agency"],
-                sealing_key=bytes.fromhex(status["sealing_key"]),
-                now_ms=int(now().timestamp() * 1000),
-                random=os.urandom,
-            )
-            return client.run(ask_family(name, arguments or {}, asker))
+        signer = signer or family_key(self.seed, self.digits)
+        return ask_node(self.url, signer, partial(ask_family, name, arguments or {}))
 
     def open(self, digits: str = "") -> HeldSlip:
         """Open the slip with these or with new digits, and return the opened slip."""
@@ -72,6 +66,25 @@ class HeldSlip:
         number = draw_digits(os.urandom)
         home = bytes.fromhex(status["ledger_id"]), status["agency"]
         return self.ask("allow", terms.arguments(number, *home, consent_text(terms, {})))["record"], number
+
+
+def ask_node(
+    url: str, signer: SigningKey, request: Callable[[Asker], Procedure[dict[str, Any]]]
+) -> dict[str, Any]:
+    """Return a node's answer to a signed request, which is sealed to the key in the node's status."""
+    with HttpClient(url) as client:
+        status = client.run(fetch_json("/v1/status"))
+        if "sealing_key" not in status:
+            raise MissingData("a standby answers in place of the node")
+        asker = Asker(
+            signer=signer,
+            ledger_id=bytes.fromhex(status["ledger_id"]),
+            agency=status["agency"],
+            sealing_key=bytes.fromhex(status["sealing_key"]),
+            now_ms=int(now().timestamp() * 1000),
+            random=os.urandom,
+        )
+        return client.run(request(asker))
 
 
 def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:

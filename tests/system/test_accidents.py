@@ -15,6 +15,7 @@ from node.own_log.keyring import needed_keys
 from node.service.agency_files import card_in_force
 from tests.docs.guides import read_guide
 from tests.drill.accidents import Drill
+from tests.drill.families import Families
 from tests.drill.oracle import check_end, check_readable
 from tests.drill.region import Region
 from tests.drill.server import Server
@@ -33,7 +34,7 @@ def agencies() -> int:
 def drill(tmp_path: Path, agencies: int) -> Iterator[Drill]:
     with Region(tmp_path) as region:
         region.found(agencies)
-        yield Drill(region)
+        yield Drill(region, Families(region))
 
 
 @pytest.fixture

@@ -1,0 +1,265 @@
+"""Three families and their school's clerk, who share and withdraw, and the truth about what they have done.
+
+A request that gets no answer may have been carried out. So a promise ends before the request against it is
+sent, and a new promise begins only with the node's answer.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import timedelta
+from functools import cached_property
+from random import Random
+from typing import Any, Literal
+
+from cli.terminal.options import now
+from ledger.crypto import SigningKey
+from ledger.days import day_number
+from ledger.errors import LedgerError
+from ledger.records.record import Record
+from ledger.records.requests import slip_id
+from ledger.records.slip import draw_digits, family_key, link_key, slip_key
+from pledger.workspace.families.forms import enter, family_of, resume_for
+from pledger.workspace.families.slips import make_certificate
+from tests.drill.region import PUPILS, Region
+from tests.support.clerks import RESULTS
+from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.links import OF_FAMILY, terms
+from tests.support.pupil_changes import at_work
+
+ACTS = 5
+"""How many acts are drawn in a step."""
+SHARED_FOR = timedelta(days=30)
+
+
+@dataclass(kw_only=True, eq=False)
+class Shared:
+    """Something that shows a pupil's mark to outsiders."""
+
+    kind: Literal["link", "certificate", "share"]
+    name: bytes
+    """The public key of a link or certificate, or the hash of a share's consent."""
+    secret: str
+    """What the visitor has: the end of the address, or the share's number."""
+    must_work: bool = False
+    """Whether it was made or confirmed after the last accident that can lose data."""
+    is_withdrawn: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.name.hex()[:6]}"
+
+
+@dataclass(kw_only=True, eq=False)
+class Family:
+    """A pupil's family, which has a single slip."""
+
+    pupil: str
+    mark: Record
+    slip: HeldSlip
+    shared: list[Shared] = field(default_factory=list)
+    may_be_restricted: bool = False
+    is_barred: bool = False
+
+    @cached_property
+    def _signer(self) -> SigningKey:
+        return family_key(self.slip.seed, self.slip.digits)
+
+    def ask(self, name: str, **arguments: Any) -> dict[str, Any]:
+        return self.slip.ask(name, arguments, self._signer)
+
+    def ask_slip_state(self) -> dict[str, Any]:
+        return self.slip.ask("slip_state", signer=slip_key(self.slip.seed))
+
+    def add(self, item: Shared) -> None:
+        item.must_work = not self.may_be_restricted
+        self.shared.append(item)
+
+    def listed_in(self, paused: Mapping[str, Any]) -> list[Shared]:
+        names = {name for _, name in paused.get("items", ())}
+        return [item for item in self.shared if item.name in names]
+
+
+class Families:
+    """The first family never restricts, is never barred, and keeps its first link to the end."""
+
+    def __init__(self, region: Region) -> None:
+        self.region = region
+        self.all = list[Family]()
+        self.undone = set[Family | Shared]()
+        """The barred families and the withdrawn items that a snapshot of the machine has brought back."""
+        self._random = Random(0)
+
+    @property
+    def kept_link(self) -> Shared:
+        return self.all[0].shared[0]
+
+    def begin(self) -> None:
+        """Give each pupil a mark, a slip and a certificate. Two families open their slips, and share."""
+        clerk = self.region.clerks[0]
+        rows = f"{RESULTS}{PUPILS[2]};2024/2025;q1;Алгебра;ru5;3;term\n"
+        clerk.type("import", clerk.file("algebra.csv", rows), "--yes")
+        marks = {record.pseudonym: record for record in clerk.records() if record.kind == "subject_result"}
+        pseudonyms = clerk.register().pseudonyms()
+        for pupil, printed in zip(PUPILS, slips_of(clerk, *PUPILS), strict=True):
+            slip = HeldSlip(self.region.district.local_url, printed.seed, draw_digits(os.urandom))
+            self.all.append(Family(pupil=pupil, mark=marks[pseudonyms[pupil]], slip=slip))
+        self.make_link(self.all[0])
+        for family in self.all[:2]:
+            self.make_link(family)
+            self.share(family)
+        for family in self.all:
+            self.issue_certificate(family)
+
+    def act(self, seed: int) -> None:
+        """Let some people confirm what is paused, and then draw some acts."""
+        random = self._random = Random(seed)
+        for family in self.all:
+            if random.random() < 0.5:
+                self._try(random.choice([self.confirm, self.confirm_carefully]), family)
+        for family in random.choices(self.all, k=ACTS):
+            acts = [self.make_link, self.share, self.issue_certificate, *3 * [self.withdraw_any]]
+            if family is not self.all[0]:
+                acts += [self.restrict, self.bar, self.bar]
+            self._try(self.issue_certificate if family.is_barred else random.choice(acts), family)
+
+    def say_no(self) -> None:
+        """The first family withdraws, the second is barred, and the third restricts."""
+        for act, family in zip((self.withdraw_all, self.bar, self.restrict), self.all, strict=True):
+            if not family.is_barred:
+                self._try(act, family)
+
+    def expect_loss(self) -> None:
+        for family in self.all:
+            for item in family.shared:
+                item.must_work = False
+
+    def note_snapshot(self) -> None:
+        self.undone = {family for family in self.all if family.is_barred}
+        self.undone |= {item for family in self.all for item in family.shared if item.is_withdrawn}
+
+    def _try(self, act: Callable[[Family], None], family: Family) -> None:
+        """Let somebody act. The node may be down, may wait for the school, or may have lost the item."""
+        self.region.note(f"[{family.pupil}] {act.__name__}")
+        try:
+            act(family)
+        except LedgerError as error:
+            self.region.note(f"in vain: {error}")
+
+    # The acts
+
+    def make_link(self, family: Family) -> None:
+        _open_slip(family)
+        secret = os.urandom(16)
+        link = terms(secret, family.mark, slip=family.slip.seed)
+        link["until"] = day_number(now().date() + SHARED_FOR)
+        if family.ask("link", **OF_FAMILY, **link) == {}:
+            family.add(Shared(kind="link", name=link["key"], secret=secret.hex()))
+
+    def share(self, family: Family) -> None:
+        if _open_slip(family):
+            until = now().date() + SHARED_FOR
+            name, number = family.slip.allow(
+                "subject_result", to="district", purpose="admission", until=until
+            )
+            family.add(Shared(kind="share", name=name, secret=number))
+
+    def issue_certificate(self, family: Family) -> None:
+        with at_work(self.region.clerks[0]) as session:
+            address = make_certificate(session, session.known_pupil(family.pupil), [family.mark.hash])
+        secret = address.partition("#")[2]
+        family.add(Shared(kind="certificate", name=link_key(bytes.fromhex(secret)).public_key, secret=secret))
+
+    def withdraw_any(self, family: Family) -> None:
+        if items := self._withdrawable(family):
+            self._withdraw(family, self._random.choice(items))
+
+    def withdraw_all(self, family: Family) -> None:
+        for item in self._withdrawable(family):
+            self._withdraw(family, item)
+
+    def restrict(self, family: Family) -> None:
+        if _open_slip(family):
+            family.may_be_restricted = True
+            with self._withdrawing(*family.shared):
+                assert family.ask("restrict", scope="showing")["record"]
+
+    def bar(self, family: Family) -> None:
+        """The school ends the slip on a court's order, and with it the slip's links and shares."""
+        own = (item for item in family.shared if item.kind != "certificate")
+        slip = slip_id(slip_key(family.slip.seed).public_key)
+        with self._withdrawing(*own), at_work(self.region.clerks[0]) as session:
+            enter(session, session.known_pupil(family.pupil), "end_slip", slip=slip, reason="court")
+        family.is_barred = True
+
+    def confirm(self, family: Family) -> None:
+        """The family confirms its whole list, even what it had withdrawn. Without a slip, the clerk does."""
+        if not _has_open_slip(family):
+            self._confirm_at_school(family)
+        elif paused := family.ask("see").get("paused"):
+            with self._confirming(family, paused, "the family"):
+                assert family.ask("resume", loss=paused["loss"], items=paused["items"]) == {}
+
+    def confirm_carefully(self, family: Family) -> None:
+        """The family heeds the warning, and first withdraws again what the node has forgotten."""
+        if _has_open_slip(family):
+            for item in family.listed_in(family.ask("see").get("paused", {})):
+                if item.is_withdrawn:
+                    self._withdraw(family, item)
+        self.confirm(family)
+
+    def _confirm_at_school(self, family: Family) -> None:
+        with at_work(self.region.clerks[0]) as session:
+            pupil = session.known_pupil(family.pupil)
+            paused = family_of(session, pupil).get("paused")
+            if paused and paused["may_resume"]:
+                kinds = {item.kind for item in family.listed_in(paused)}
+                assert kinds <= {"certificate"}, "a clerk may confirm what the family has shared"
+                with self._confirming(family, paused, "the clerk"):
+                    resume_for(session, pupil, paused["loss"], paused["items"])
+
+    def _withdrawable(self, family: Family) -> list[Shared]:
+        return [item for item in family.shared if not item.is_withdrawn and item is not self.kept_link]
+
+    def _withdraw(self, family: Family, item: Shared) -> None:
+        if _open_slip(family):
+            with self._withdrawing(item):
+                if item.kind == "share":
+                    assert family.ask("withdraw", record=item.name)["record"]
+                else:
+                    assert family.ask("end_link", key=item.name) == {}
+
+    @contextmanager
+    def _withdrawing(self, *items: Shared) -> Iterator[None]:
+        for item in items:
+            item.must_work = False
+        yield
+        for item in items:
+            item.is_withdrawn = True
+            self.undone.discard(item)
+            self.region.note(f"withdrawn: {item}")
+
+    @contextmanager
+    def _confirming(self, family: Family, paused: Mapping[str, Any], who: str) -> Iterator[None]:
+        items = family.listed_in(paused)
+        for item in items:
+            assert not item.must_work, f"the {item} is paused, although nothing was lost"
+            item.is_withdrawn = False
+        yield
+        for item in items:
+            item.must_work = not family.may_be_restricted
+            self.region.note(f"{who} has confirmed: {item}")
+
+
+def _has_open_slip(family: Family) -> bool:
+    return not family.is_barred and family.ask_slip_state()["state"] == "opened"
+
+
+def _open_slip(family: Family) -> bool:
+    """Open the slip if the page asks for that, as it may again after a loss; return whether it is open."""
+    state = family.ask_slip_state()["state"]
+    if state == "ready":
+        family.slip.open(family.slip.digits)
+    return state in ("ready", "opened")
