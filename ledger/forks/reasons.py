@@ -10,7 +10,7 @@ REASON_TEXTS = {
     "fork": Sentence("the log had two histories"),
     "key_lost": Sentence("a key was lost"),
     KEY_STOLEN: Sentence("a key was stolen"),
-    "restored": Sentence("the node was restored from a backup"),
+    "restored": Sentence("the node was restored, or its database went back"),
     "wrong_hour": Sentence("the node's clock was wrong"),
     "invalid_tail": Sentence("the log ended with invalid entries"),
     ROOT_CHANGED: Sentence("the root key was changed"),

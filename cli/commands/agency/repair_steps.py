@@ -74,7 +74,7 @@ _REASON = {
     "fork": "the log has two histories",
     "key_lost": "the log key is lost",
     "key_stolen": "somebody else has the server's keys",
-    "restored": "the node was restored from a backup, or rebuilt",
+    "restored": "the node was restored from a backup, or rebuilt, or its database went back",
     "wrong_hour": "the last entries are dated in the future",
     "invalid_tail": "the log ends with an invalid entry",
     "root_changed": "the agency has a new root key",
