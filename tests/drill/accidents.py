@@ -68,6 +68,9 @@ class Drill:
         self.district.power_off()
         self.district.systemctl("start")
 
+    def restart(self) -> None:
+        self.district.systemctl("restart")
+
     def families(self, seed: int) -> None:
         self._families.act(seed)
 

@@ -128,3 +128,11 @@ def test_the_advice_leads_back_to_work(sequence: str) -> None:
 @pytest.mark.long
 def test_a_node_is_killed_while_it_opens_an_era_in_a_fresh_process() -> None:
     assert mended("2 two_copies killed_node:1", has_fresh_processes=True).kills == 1
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize("steps", ["log_copied families_say_no reboot", "families:1 log_copied restart"])
+def test_rows_that_come_back_without_their_erased_keys_block_no_family(steps: str) -> None:
+    """Upkeep destroys the ended links, and a clean stop the requests that it has written to the log."""
+    mended(f"1 {steps} database_goes_back")

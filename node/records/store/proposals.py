@@ -99,7 +99,7 @@ class ProposalStore:
 
     def content(self, proposal_id: bytes) -> bytes | None:
         """Return a proposal's content, encrypted to the receiving clerk; None unless it is waiting."""
-        rows = self._table("proposal_content").find("id = ?", proposal_id, skips_erased=True)
+        rows = self._table("proposal_content").find("id = ?", proposal_id)
         return next((content for (content, _), _ in rows), None)
 
     def waiting_at(self, school: bytes) -> list[bytes]:
@@ -154,7 +154,7 @@ class ProposalStore:
         ``loss`` is the id of the node's last data loss, such as a restore. A key set before it is ignored,
         unless ``loss`` is None.
         """
-        rows = self._table("desk").find("school = ?", self._school_tag(school), skips_erased=True)
+        rows = self._table("desk").find("school = ?", self._school_tag(school))
         return next((key for (key, since), _ in rows if loss in (since, None)), b"")
 
     def set_desk(self, school: bytes, key: bytes, loss: bytes) -> None:
@@ -170,11 +170,11 @@ class ProposalStore:
     def is_muted(self, pseudonym: bytes, slip: str) -> bool:
         """Return whether the school has blocked proposals from a slip."""
         owner = self._owner_tag(pseudonym, slip)
-        return bool(self._table("muted_slip").find("owner = ?", owner, skips_erased=True))
+        return bool(self._table("muted_slip").find("owner = ?", owner))
 
     def muted_at(self, school: bytes) -> list[tuple[bytes, str]]:
         """Return the pseudonym and id of each slip from which a school has blocked proposals."""
-        rows = self._table("muted_slip").find("school = ?", self._school_tag(school), skips_erased=True)
+        rows = self._table("muted_slip").find("school = ?", self._school_tag(school))
         return sorted((pseudonym, slip.decode()) for (pseudonym, slip), _ in rows)
 
     def set_muted(self, pseudonym: bytes, slip: str, *, is_muted: bool) -> None:
@@ -187,7 +187,7 @@ class ProposalStore:
                 table.add((pseudonym, slip.encode()), owner=owner, school=self._school_tag(pseudonym))
 
     def _where(self, where: str, value: bytes) -> list[Proposal]:
-        rows = self._table("proposal").find(where, value, skips_erased=True)
+        rows = self._table("proposal").find(where, value)
         return [codec.load(Proposal, data, "proposal") for (data, _), _ in rows]
 
     def _table(self, name: str) -> SealedTable:

@@ -249,7 +249,7 @@ class CatchingUp:
         """Decrypt a school's requests that await another try, by the id of the last signed message."""
         where = "(school = ? OR school IS NULL)"
         school = self.access.data_keys.school_tag(mark, _KEPT)
-        rows = self.access.sealed(_KEPT).find(where, school, columns="request", skips_erased=True)
+        rows = self.access.sealed(_KEPT).find(where, school, columns="request")
         kept = {name: codec.load(StaffRequest, data, "resend").envelopes() for (_, data), name in rows}
         return {name: pair for name, pair in kept.items() if pseudonym_of(pair[0]).startswith(mark)}
 

@@ -65,16 +65,14 @@ def test_an_interrupted_destruction_is_finished_by_the_next_call(
     assert links.keys.key(number) is KeyAbsence.ERASED and links.data_keys("until < ?", 5) == []
 
 
-def test_a_row_without_its_key_is_an_error_unless_the_reader_expects_it(links: SealedTable) -> None:
-    """The log's database may be older than the keys. Then a row that is missing must not go unnoticed."""
+def test_a_row_without_its_key_counts_as_destroyed(links: SealedTable) -> None:
+    """The log's database may be older than the keys. The rollback guard notices that."""
     links.keys.erase(links.data_keys("until < ?", 5))
-    with pytest.raises(StoreError):
-        links.find("until > ?", 0)
-    assert links.find("until > ?", 0, columns="key", skips_erased=True) == [((b"", b""), b"valid")]
+    assert links.find("until > ?", 0, columns="key") == [((b"", b""), b"valid")]
 
 
 def test_a_changed_row_is_an_error(links: SealedTable) -> None:
     with links.database.transaction():
         links.database.write("UPDATE link SET sealed = ? WHERE key = ?", (bytes(80), b"ended"))
     with pytest.raises(StoreError):
-        links.find("until > ?", 0, skips_erased=True)
+        links.find("until > ?", 0)
