@@ -115,8 +115,8 @@ def test_no_command_changes_a_file_for_an_era_too_many(
     district: Agency, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     running = nodes.serve(district)
-    restore = back_up(district, Path("disk").resolve())
     say(*REPAIR)
+    restore = back_up(district, Path("disk").resolve())
     running.stop()
     say(*REPAIR, "-o", "draft")
     say("agency", "sign", "draft", *HERE, *registrar(), "-o", "signed")
