@@ -308,11 +308,11 @@ def test_nobody_is_told_to_send_again_while_the_school_takes_no_proposals(family
     assert "Not received" in family.phone.text and "send it again" not in family.phone.text.lower()
 
 
-def test_a_proposal_that_waits_while_the_node_is_restored_is_sent_again(family: Family, nodes: Nodes) -> None:
+def test_a_proposal_that_waits_while_the_node_is_restored_is_paused(family: Family, nodes: Nodes) -> None:
     phone, clerk = family.phone, family.clerk
     family.open()
     family.fill_in()
-    photo = family.send()
+    family.send()
     restore = back_up(clerk.agency, family.folder / "night")
     nodes.served[-1].stop()
     ask(*restore)
@@ -323,11 +323,10 @@ def test_a_proposal_that_waits_while_the_node_is_restored_is_sent_again(family: 
         with at_work(clerk) as session:
             catch_up(session, "desk")
     family.open()
-    assert family.states == ["lost"] and traces(clerk, photo) == {}
-    phone.press_row(TITLE, TITLE)
-    phone.press("Send it again", ADD)
-    family.choose_photo(camera_photo())
-    family.send()
+    assert family.states == ["paused"]
+    phone.press("See what is paused", "Paused until you confirm")
+    phone.press("Confirm everything in this list", "The list is confirmed")
+    family.open()
     assert family.states == ["waiting"]
     with unlocked_office(clerk.home) as office:
         assert office.get("inbox").count(TITLE) == 1
