@@ -54,6 +54,7 @@ class _Sources:
     by_url: dict[str, Source]
     """A source with the newest roster comes first, so that the copy knows which keys were replaced."""
     rosters: Sequence[Roster]
+    ledger_id: bytes
     trust: Trust
     """That of the first invitation, or else of the ledger id."""
 
@@ -61,7 +62,7 @@ class _Sources:
         """Return an invitation with the newest roster; the ledger id if no node's address is known."""
         urls = [*self.by_url, *self.rosters[-1].urls.values()]
         url = next(filter(URL_FORM.fullmatch, urls), self.trust.url)
-        return str(invitation_to(url, self.rosters)) if url else self.trust.ledger_id.hex()
+        return str(invitation_to(url, self.rosters)) if url else self.ledger_id.hex()
 
     def missing(self) -> list[str]:
         """Return the agencies whose log is in no source, unless a vote has kept nothing of it."""
@@ -139,7 +140,7 @@ def export(urls: Sequence[str], target: str, ledger: str | None, home: Path) -> 
                 names=", ".join(names) or "-",
             )
         )
-    value |= {"ledger_id": sources.trust.ledger_id.hex(), "caveats": caveats}
+    value |= {"ledger_id": sources.ledger_id.hex(), "caveats": caveats}
     output.show(
         {**value, "missing": missing, "uncertified": uncertified},
         written,
@@ -161,7 +162,7 @@ def _write_dossier(sources: _Sources, target: str, step: Progress) -> tuple[dict
                 folder = stack.enter_context(TemporaryDirectory(dir=Path(target).parent))
             merged = _merge(sources, folder, step)
             source = DirectorySource(Path(folder))
-        members = archive.members_of(source, sources.trust.ledger_id, partial(branches_in, source))
+        members = archive.members_of(source, sources.ledger_id, partial(branches_in, source))
         count = archive.write(Path(target), _with_progress(members, step))
     _check_not_rewritten(merged, target)
     ledger = sources.rosters[0].ledger
@@ -200,16 +201,14 @@ def _merge(sources: _Sources, place: str, step: Progress) -> Publication:
     for url, source in sources.by_url.items():
         try:
             results.append(
-                publish(
-                    source, sources.trust.ledger_id, partial(branches_in, source), place, step, offers=offers
-                )
+                publish(source, sources.ledger_id, partial(branches_in, source), place, step, offers=offers)
             )
         except LedgerError:
             output.remark(say("note: the export stopped while copying from {url}", url))
             raise
     if offers is None:
         return results[0]
-    found = audit_offers(*open_copy(place), sources.trust.ledger_id, offers, step)
+    found = audit_offers(*open_copy(place), sources.ledger_id, offers, step)
     forked = {agency.agency for agency in found.agencies if agency.standing.open_branches()}
     harmless = {path for result in results for path in result.confirmed if path.agency not in forked}
     return Publication(
@@ -264,7 +263,7 @@ def _open_sources(urls: Sequence[str], ledger: str | None) -> Iterator[_Sources]
             _check_same_rosters(rosters, chain)
         by_url = {url: snapshot_of(sources[url], ledger_id) for url in urls}
         trust = named_trust(next(iter(invitations), ledger_id.hex())).trust
-        yield _Sources(by_url=by_url, rosters=rosters, trust=trust)
+        yield _Sources(by_url=by_url, rosters=rosters, ledger_id=ledger_id, trust=trust)
 
 
 def _check_same_rosters(rosters: Sequence[Roster], others: Sequence[Roster]) -> None:

@@ -72,6 +72,7 @@ def test_an_export_misses_no_log_that_never_began() -> None:
     sources = _Sources(
         by_url={"node": MemorySource(files)},
         rosters=rosters,
+        ledger_id=world.ledger_id,
         trust=trust_in(world.ledger_id),
     )
     assert sources.missing() == []
