@@ -172,7 +172,7 @@ class _Comparison:
         asked = self._rows_to_ask_about(drafts, last)
         self._unasked = len(drafts) - len(asked)
 
-        self.plan = make_judged_plan(session, asked)
+        self.plan = make_judged_plan(session, asked, skips_erased=True)
         elsewhere = self._recorded_elsewhere()
         self.rows = {digest: digest in elsewhere or last.get(digest, False) for digest in drafts}
         self._doubt = period_doubt(session, export, rows.drafts, self._new_or_differing(asked), live)
