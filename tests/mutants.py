@@ -34,6 +34,7 @@ BASELINE_LIMIT_S = 1800
 SEEDS = 20
 """How many seeds are tried on a mutant that no test catches; they take some minutes."""
 LIST = Path(__file__).with_name("safety_checks.txt")
+_PYTEST = (sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--tb=short")
 _LEFT_OUT = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
 _FAILED = re.compile(r"^FAILED (tests/\S+?::\w+(?:\[.*?\])?)(?: - .*)?$", re.MULTILINE)
 _NO_MUTANT = re.compile(
@@ -123,13 +124,12 @@ def mutated(tree: Path, mutant: Mutant) -> Iterator[None]:
         _write(path, text)
 
 
-def run_tests(tree: Path, tests: Sequence[str], *options: str, limit_s: int = LIMIT_S) -> tuple[str, str]:
+def run_tests(tree: Path, tests: Sequence[str]) -> tuple[str, str]:
     """Run tests in a copy; return the first failed test and any other trouble, each "" if there is none."""
-    words = [sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--tb=short", *options]
     try:
-        done = _run([*words, *tests], tree, limit_s)
+        done = _run([*_PYTEST, *tests], tree)
     except subprocess.TimeoutExpired:
-        return "", f"no end within {limit_s} s"
+        return "", f"no end within {LIMIT_S} s"
     failed = _FAILED.search(done.stdout)
     if done.returncode == 0:
         return "", ""
@@ -175,9 +175,9 @@ def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
             copy_tree(Path(base) / str(number))
             trees.put(Path(base) / str(number))
         tests = sorted({test for mutant in mutants for test in mutant.tests})
-        failed, trouble = run_tests(Path(base) / "0", tests, "-n", str(jobs), limit_s=BASELINE_LIMIT_S)
-        if failed or trouble:
-            raise SystemExit(f"the tests fail with every check in place: {failed or trouble}")
+        baseline = _run([*_PYTEST, "-n", str(jobs), *tests], Path(base) / "0", BASELINE_LIMIT_S)
+        if baseline.returncode:
+            raise SystemExit(f"the tests fail with every check in place:\n{baseline.stdout}{baseline.stderr}")
 
         def one(mutant: Mutant) -> MutantResult:
             tree = trees.get()
