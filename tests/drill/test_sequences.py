@@ -115,6 +115,10 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
         "1 new_address remedy new_clerk backup_cut_short",
         "2 expired_certificate restore_beside lost_databases",
         "2 all_addresses remedy dead_disk",
+        (
+            "3 families:633 restore_beside remedy backup families_say_no reboot all_addresses families:226 "
+            "lost_databases_and_boot"
+        ),
         "2 new_address remedy stolen_folder",
         "2 dead_disk partners_dead_disk",
         "2 partner_vanishes dead_disk",

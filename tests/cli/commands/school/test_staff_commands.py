@@ -262,6 +262,7 @@ def test_a_refused_entry_that_is_named_goes_again_alone(enrolled: Computer, scri
     assert enrolled.ask("outbox", "send", code=4)["recorded"] == 0
     first = enrolled.entries()[0]
     node = script("accept")
+    node.shows_cards = True
     assert "refused entries: 2" in enrolled.type("outbox", "send").stdout  # not sent automatically
     assert "--again" in enrolled.type("outbox", "send", first.entry_id.hex()[:8], code=2).stderr
     assert "starts with ffffffff" in enrolled.type("outbox", "send", "--again", "ffffffff", code=2).stderr

@@ -169,10 +169,10 @@ def test_an_entry_that_the_peers_hold_is_not_sent_again(town: Town) -> None:
     town.restore()
     town.start("district")
     wait_for(lambda: town.sizes("district") == (size, size), "the log to be fetched back")
-    answer = clerk.ask("outbox", "send")
+    answer = clerk.ask("outbox", "send", code=5)
     [listed] = clerk.ask("outbox", "list")["entries"]
     assert answer["certified"] == answer["sent_again"] == [] and not listed["certified"]
-    assert "the node lost the content of entry" in clerk.type("outbox", "send").stderr
+    assert "the node lost the content of entry" in clerk.type("outbox", "send", code=5).stderr
     assert town.times_recorded(clerk) == {"private": 1, "all": size}
 
 
@@ -192,6 +192,7 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     assert isinstance(again, bytes) and kept.receipt != stored.receipt
     assert town.times_recorded(clerk)["private"] == 1
     town.stop(*NAMES)
-    said = clerk.type("outbox", "send")
+    said = clerk.type("outbox", "send", code=5)
     assert (said.stdout, clerk.entries()) == ("no entries are waiting\n", [kept])
+    assert "pledger join NEW_ADDRESS" in said.stderr
     assert "could not be fetched" in said.stderr and "conflicts with" not in said.stderr
