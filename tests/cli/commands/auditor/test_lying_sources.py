@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cli.commands.auditor.export import _Sources
-from ledger.errors import LedgerError
+from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
@@ -13,6 +13,7 @@ from ledger.proofs.claim import parse_claim
 from ledger.proofs.inventory import SavedRecords
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.trust import trust_in
+from pledger.dossier.log_tail import TailReader
 from pledger.dossier.single import _describe_card
 from tests.support.forked_logs import replace_root
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
@@ -39,6 +40,16 @@ def test_a_server_without_any_key_cannot_slip_a_record_into_the_second_reading()
             files, "log/district/1/tile/entries/000.p/4", encode_bundle(forged.leaves), count
         )
         assert not is_saved_file_verified(forged, 3, server)
+
+
+def test_a_log_shows_no_other_entries_than_those_that_were_checked() -> None:
+    log, forged = pinned([1, 0])
+    forged.append(forged.leaf(forged.private(RECORDS, by="stranger")))
+    files = certified(tree(log), log)
+    path = "log/district/1/tile/entries/000.p/4"
+    server = TwoFacedServer(files, path, encode_bundle(forged.leaves), true_answers=1)
+    with pytest.raises(MissingData, match="changed or disappeared"):
+        TailReader(server, trust_in(log.world.ledger_id)).read("district", last=1)
 
 
 def test_a_saved_file_of_the_history_that_lost_a_vote_does_not_verify() -> None:
