@@ -135,7 +135,7 @@ def run_tests(tree: Path, tests: Sequence[str]) -> tuple[str, str]:
         return "", ""
     if failed is None or _NO_MUTANT.search(done.stdout):
         said = (done.stdout + done.stderr).strip().splitlines()
-        return "", f"does not run: {said[-1] if said else done.returncode}"
+        return "", f"does not run: exit code {done.returncode}: {' | '.join(said[-5:])}"
     return failed[1], ""
 
 

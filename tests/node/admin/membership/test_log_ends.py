@@ -104,6 +104,7 @@ def test_a_voter_cosigns_nothing_beyond_the_end_from_its_review_until_it_resumes
     draft(centre, *LEAVE)
     end = sport.status()["size"]
     with voting_on(centre.config(), parse_roster(Path("next.json").read_bytes()), may_cut_off=False):
+        assert is_paused(centre)
         record(sport, "while the voter reads")
         wait_for(lambda: "voted to end this log" in str(sport.status()["lagging"]), "the refusal")
     assert sport.status()["logs"][0]["certified_size"] == end
