@@ -120,6 +120,7 @@ class _Cutter(Generic[Branch]):
 
         certified = list(self._certified_branches())
         rivals = [rival.head for rival in standing.open_branches()[:1]]
+        rivals += standing.proofs_of_company()
         for head in (standing.end, *(branch.head for branch in certified), *rivals):
             self._add_history(head)
         for branch in self._shown_branches():

@@ -132,7 +132,7 @@ class MemoryNode:
             log_key=branch.card.log_key,
             opened_under=branch.at(1).roster,
             certified_size=certified[-1].head.size if certified else 0,
-            state_at=lambda size: branch.at(size).log.state,
+            state_at=lambda size: (branch.at(size) if size else branch.at(1).before).log.state,
         )
 
     def certificates(self, branch: State) -> tuple[Note | None, dict[int, Note]]:

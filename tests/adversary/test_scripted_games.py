@@ -392,3 +392,25 @@ def test_a_node_and_its_dossier_choose_the_same_side_of_an_open_fork(game: Game)
     game.audit()
     assert headline(game) == "forked"
     game.heal()
+
+
+def test_an_excerpt_shows_the_branch_on_which_the_founder_had_company(game: Game) -> None:
+    """With only the other rival, the new era would seem to be a lone agency's, which closes the fork."""
+    game.found(ask="")
+    game.admit()
+    game.write(on=3)
+    game.open(on=3, version="first")
+    game.audit()
+    assert headline(game) == "forked"
+    game.heal()
+
+
+def test_an_excerpt_is_cut_from_a_log_that_a_vote_has_emptied(game: Game) -> None:
+    game.found(size=4)
+    game.write()
+    game.propose(on=0)
+    game.restore(who=0)
+    game.vote(expels=False, may_cut=True)
+    game.admit(count=2)
+    game.heal()
+    assert game.truth.last_vote(LIAR).head.size == 0
