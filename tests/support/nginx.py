@@ -45,19 +45,28 @@ def written(folder: Path, node_port: int, port: int, readers: Sequence[int] = ()
     return AROUND.format(server=server)
 
 
-@contextmanager
-def nginx(folder: Path, node_port: int, readers: Sequence[int] = ()) -> Iterator[int]:
-    """Run nginx with a new certificate; yield its port."""
-    if shutil.which("nginx") is None or shutil.which("openssl") is None:
-        pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
-    [port] = free_ports(1)
-    names = [f"{folder}/{name}.pem" for name in ("privkey", "fullchain")]
-    subject = ["-subj", "/CN=school.example", "-days", "1", "-keyout", names[0], "-out", names[1]]
+def new_certificate(folder: Path, host: str) -> tuple[Path, Path]:
+    """Write a self-signed certificate and its key, named as Let's Encrypt names them; return both paths."""
+    if shutil.which("openssl") is None:
+        pytest.skip("no openssl on PATH (Debian: apt install openssl)")
+    certificate = folder / "fullchain.pem"
+    key = folder / "privkey.pem"
+    subject = ["-subj", f"/CN={host}", "-days", "1", "-keyout", str(key), "-out", str(certificate)]
     subprocess.run(
         ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],
         check=True,
         capture_output=True,
     )
+    return certificate, key
+
+
+@contextmanager
+def nginx(folder: Path, node_port: int, readers: Sequence[int] = ()) -> Iterator[int]:
+    """Run nginx with a new certificate; yield its port."""
+    if shutil.which("nginx") is None:
+        pytest.skip("no nginx on PATH (Debian: apt install nginx-light)")
+    [port] = free_ports(1)
+    new_certificate(folder, "school.example")
     (folder / "nginx.conf").write_text(written(folder, node_port, port, readers))
     running = subprocess.Popen(["nginx", "-p", str(folder), "-c", str(folder / "nginx.conf")])
     try:
