@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
-from itertools import islice, takewhile
+from itertools import islice, pairwise, takewhile
 from typing import Generic, Protocol, TypeVar
 
 from ledger.entry import Entry
@@ -118,7 +118,7 @@ class _Cutter(Generic[Branch]):
         self._notes = defaultdict[Head, list[Note]](list)
         self._pinned = set[bytes]()
 
-        certified = list(self._certified_branches())
+        certified = list(dict.fromkeys(self._certified_branches()))
         rivals = [rival.head for rival in standing.open_branches()[:1]]
         rivals += standing.proofs_of_company()
         for head in (standing.end, *(branch.head for branch in certified), *rivals):
@@ -166,13 +166,13 @@ class _Cutter(Generic[Branch]):
         )
 
     def _certified_branches(self) -> Iterator[ProvenBranch[Branch]]:
-        """Yield the branches with the newest certificate, and with one that is contradicted or voted away."""
+        """Yield the branches whose certificates are newest, contradicted, voted away, or settle an era."""
         standing = self._standing
-        for head in dict.fromkeys(
-            (*standing.certified[-1:], *standing.contradicted[:1], *standing.voted_away[-1:])
-        ):
+        for head in (*standing.certified[-1:], *standing.contradicted[:1], *standing.voted_away[-1:]):
             holders = (branch for branch in standing.live if branch.has(head))
             yield from [branch for branch in holders if branch.certified_size == head.size][:1]
+        if standing.last_certified:
+            yield standing.last_certified
 
     def _add_history(self, head: Head) -> None:
         for state in self._standing.branches.history(head):
@@ -198,13 +198,18 @@ class _Cutter(Generic[Branch]):
                 self._indexes[branch.head].add(place.index)
 
     def _show_keys(self, branch: ProvenBranch[Branch]) -> None:
-        """Show a branch's own cards, and its last adopt."""
+        """Show a branch's own cards, its last adopt, and each adopt that brings in a new root key."""
         head = branch.head
         authority = branch.state_at(head.size).authority
         cards = takewhile(lambda placed: placed.place.era == head.era, reversed(authority.cards))
         adopted = authority.adopted_at(head.size)
         self._show((head,), *(placed.place for placed in cards))
         self._show((head,), *(placed.place for placed in adopted.adopts[-1:]))
+        agency = authority.origin.agency
+        adopts = takewhile(lambda placed: placed.place.era == head.era, reversed(adopted.adopts))
+        for later, earlier in pairwise(adopts):
+            if later.roster.agencies.get(agency) != earlier.roster.agencies.get(agency):
+                self._show((head,), later.place)
 
     def _show_with_rights(self, authority: Authority, place: Place) -> Leaf | None:
         """Show a leaf of the log with the grants and the roster of its day; return None if there is none."""

@@ -414,3 +414,34 @@ def test_an_excerpt_is_cut_from_a_log_that_a_vote_has_emptied(game: Game) -> Non
     game.admit(count=2)
     game.heal()
     assert game.truth.last_vote(LIAR).head.size == 0
+
+
+def test_an_excerpt_shows_the_certificate_that_has_closed_a_fork_although_a_vote_cut_it(game: Game) -> None:
+    """The newest state that is voted away lies in the void era 3, and so proves nothing about era 2."""
+    game.found(size=2)
+    game.write(ask="")
+    game.open(on=4)
+    game.write()
+    game.open()
+    game.propose(on=6, jump=2)
+    game.vote(expels=False, may_cut=True)
+    game.audit()
+    assert game.laws.last.end.era == 2
+    assert not game.laws.last.is_forked
+
+
+def test_a_side_branch_with_a_card_by_a_later_root_key_spoils_no_excerpt(game: Game) -> None:
+    """The branch adopts the new root key, uses it, and then adopts again."""
+    game.found(size=1)
+    game.admit()
+    game.write(on=3, ask="")
+    game.open(on=4, version="first", ask="")
+    game.propose(on=5)
+    game.vote(expels=False, may_cut=True)
+    game.steal()
+    game.write(on=3, kind="adopt", to="")
+    game.write(kind="card", to="")
+    game.write(kind="adopt", ask="")
+    game.audit()
+    assert game.liar.states[-1].is_valid
+    assert game.liar.states[-1] in game.laws.last.held
