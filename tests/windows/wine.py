@@ -48,6 +48,8 @@ FROM_MICROSOFT = "ucrtbase=n,b;vcruntime140,vcruntime140_1,msvcp140=n"
 Windows lacks the other three, so Wine must not supply them."""
 ON_ONE_CORE = ("taskset", "--cpu-list", str(max(os.sched_getaffinity(0))))
 """Each access to a file is a message to Wine's server, which answers sooner on the same core."""
+AT_FIXED_ADDRESSES = ("setarch", "--addr-no-randomize")
+"""Otherwise Linux sometimes puts the heap where Windows has its shared user data, and Wine exits with 1."""
 
 
 class Windows:
@@ -78,9 +80,8 @@ class Windows:
         nothing = subprocess.DEVNULL
         streams = {"stdin": nothing, "stdout": nothing, "stderr": nothing}
         environment = {**self._environment, "LC_ALL": locale}
-        return subprocess.run(
-            [*ON_ONE_CORE, *command], env=environment, timeout=INSTALLATION_S, **streams
-        ).returncode
+        words = [*ON_ONE_CORE, *AT_FIXED_ADDRESSES, *command]
+        return subprocess.run(words, env=environment, timeout=INSTALLATION_S, **streams).returncode
 
     def install(self) -> int:
         """Run the installer without its windows, and return its exit code.
@@ -109,7 +110,7 @@ class Windows:
         """
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         environment = {**self._environment, **(variables or {})}
-        words = [*ON_ONE_CORE, "wine", *map(str, command)]
+        words = [*ON_ONE_CORE, *AT_FIXED_ADDRESSES, "wine", *map(str, command)]
         with subprocess.Popen(words, cwd=self.profile, env=environment, **streams | options) as process:
             try:
                 yield process
@@ -120,7 +121,8 @@ class Windows:
         """Run a program, check its exit code, and return its output and its errors, which must be UTF-8."""
         with self.start(*command, **options) as process:
             output, errors = process.communicate(piped, DEADLINE_S)
-        assert process.returncode == code, (output + errors).decode(errors="replace")
+        printed = (output + errors).decode(errors="replace")
+        assert process.returncode == code, f"exit code {process.returncode}: {printed}"
         return output.decode(), errors.decode()
 
     def ask(self, *words: object, **options: Any) -> dict[str, Any]:
