@@ -1,7 +1,7 @@
 """Cuts an excerpt from a log, whether a node stores that log or a verifier has just read it.
 
 Nothing here is trusted: `ledger.excerpt.view` checks the result. The work depends on the numbers of eras,
-cards and roster versions. The number of entries only makes the paths longer.
+cards and adopts. The number of entries only makes the paths longer.
 """
 
 from __future__ import annotations
@@ -209,7 +209,7 @@ class _Cutter(Generic[Branch]):
         adopts = takewhile(lambda placed: placed.place.era == head.era, reversed(adopted.adopts))
         for later, earlier in pairwise(adopts):
             if later.roster.agencies.get(agency) != earlier.roster.agencies.get(agency):
-                self._show((head,), later.place)
+                self._show((head,), later.place)  # or the reader would refuse what the new key has signed
 
     def _show_with_rights(self, authority: Authority, place: Place) -> Leaf | None:
         """Show a leaf of the log with the grants and the roster of its day; return None if there is none."""

@@ -18,7 +18,7 @@ from ledger.origin import Head, Place
 WANTED_MAX = 64
 """Most entries in a question, so that a stranger cannot keep a node busy. A family's file needs several."""
 BRANCHES_OF_ERA_MAX = 8
-"""Most branches in an era, and most that continue one. Each costs a proof. Seven can be needed."""
+"""Most branches in an era, and most that continue an era. Each branch costs other nodes a proof."""
 
 _Id: TypeAlias = Annotated[bytes, bounded(SHORT_ID_BYTES, 32)]
 _Path: TypeAlias = Annotated[list[Hash], bounded(0, 64)]

@@ -129,8 +129,12 @@ def test_a_silent_partner_blocks_nobody_once_it_is_expelled(game: Game) -> None:
 
 def test_a_newcomer_who_never_opens_its_log_can_be_dropped(game: Game) -> None:
     game.found(size=3)
+    founders = set(game.truth.world.roster.agencies)
     game.admit(opens=False)
+    [newcomer] = game.truth.world.roster.agencies.keys() - founders
     game.heal()
+    assert newcomer not in game.truth.world.roster.agencies
+    assert headline(game) == "verified"
 
 
 def test_an_old_draft_does_not_cut_off_what_was_certified_since(game: Game) -> None:
