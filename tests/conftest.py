@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from functools import cache
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, Phase, settings
 
 from ledger import crypto
 from pledger import i18n
@@ -51,6 +51,10 @@ if os.environ.get("CI") and not os.environ.get("RANDOM_SEEDS"):
     settings.register_profile("patient", settings.get_profile("patient"), derandomize=True, database=None)
 # `make test` tries a quarter of the examples.
 settings.register_profile("quick", settings.get_profile("patient"), max_examples=25)
+# Any failing example catches a mutant, so `make mutants` does not look for the smallest.
+settings.register_profile(
+    "unshrunk", settings.get_profile("patient"), phases=set(Phase) - {Phase.shrink, Phase.explain}
+)
 settings.load_profile("patient")
 
 if (

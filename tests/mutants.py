@@ -18,29 +18,36 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from tests import clock
+from tests.support.pytest_server import PytestServer, pytest_server
 
 ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
 """The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
 BASELINE_LIMIT_S = 1800
-"""The time limit for the first run, in which every test in the list must pass on the unchanged code."""
+"""The time limit for a batch of the list's tests, which must all pass on the unchanged code."""
+BATCH = 25
+"""The number of tests in such a batch: few enough that all copies finish at about the same time."""
 SEEDS = 20
 """How many seeds are tried on a mutant that no test catches; they take some minutes."""
 LIST = Path(__file__).with_name("safety_checks.txt")
-_PYTEST = (sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--tb=short")
+_OPTIONS = ("-q", "-x", "-p", "no:cacheprovider", "--tb=short", "--hypothesis-profile", "unshrunk")
 _LEFT_OUT = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
 _FAILED = re.compile(r"^FAILED (tests/\S+?::\w+(?:\[.*?\])?)(?: - .*)?$", re.MULTILINE)
 _NO_MUTANT = re.compile(
     r"^E +(NameError|UnboundLocalError|ImportError|ModuleNotFoundError|SyntaxError)", re.MULTILINE
 )
 """Errors that show a wrongly cut fragment, and say nothing about the check."""
+
+Task = TypeVar("Task")
+Result = TypeVar("Result")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,6 +119,17 @@ def copy_tree(target: Path) -> None:
 
 
 @contextmanager
+def served_copy() -> Iterator[PytestServer]:
+    """Run a pytest server in a temporary copy of the project."""
+    with tempfile.TemporaryDirectory(prefix="mutants-") as base:
+        Path(base).chmod(0o755)  # some tests run the copy as another user
+        tree = Path(base) / "tree"
+        copy_tree(tree)
+        with pytest_server(tree, _environment(tree)) as server:
+            yield server
+
+
+@contextmanager
 def mutated(tree: Path, mutant: Mutant) -> Iterator[None]:
     """Switch the check off in a copy, for as long as the block runs."""
     path = tree / mutant.module
@@ -124,18 +142,17 @@ def mutated(tree: Path, mutant: Mutant) -> Iterator[None]:
         _write(path, text)
 
 
-def run_tests(tree: Path, tests: Sequence[str]) -> tuple[str, str]:
+def run_tests(server: PytestServer, tests: Sequence[str]) -> tuple[str, str]:
     """Run tests in a copy; return the first failed test and any other trouble, each "" if there is none."""
-    try:
-        done = _run([*_PYTEST, *tests], tree)
-    except subprocess.TimeoutExpired:
+    code, output = server.run([*_OPTIONS, *tests], LIMIT_S)
+    if code is None:
         return "", f"no end within {LIMIT_S} s"
-    failed = _FAILED.search(done.stdout)
-    if done.returncode == 0:
+    if code == 0:
         return "", ""
-    if failed is None or _NO_MUTANT.search(done.stdout):
-        said = (done.stdout + done.stderr).strip().splitlines()
-        return "", f"does not run: exit code {done.returncode}: {' | '.join(said[-5:])}"
+    failed = _FAILED.search(output)
+    if failed is None or _NO_MUTANT.search(output):
+        said = output.strip().splitlines()
+        return "", f"does not run: exit code {code}: {' | '.join(said[-5:])}"
     return failed[1], ""
 
 
@@ -150,17 +167,17 @@ def first_seed(tree: Path, seeds: Iterable[int]) -> int | None:
     return None
 
 
-def hunt(tree: Path, mutant: Mutant, seeds: int = SEEDS) -> MutantResult:
+def hunt(server: PytestServer, mutant: Mutant, seeds: int = SEEDS) -> MutantResult:
     """Apply a mutant, and return the test or seed that catches it."""
     start = time.monotonic()
     why, seed = "survived", None
-    with mutated(tree, mutant):
-        test, trouble = run_tests(tree, mutant.tests)
+    with mutated(server.folder, mutant):
+        test, trouble = run_tests(server, mutant.tests)
         if not test and not trouble:
             files = dict.fromkeys(name.partition("::")[0] for name in mutant.tests)
-            test, trouble = run_tests(tree, list(files))
+            test, trouble = run_tests(server, list(files))
         if not test and not trouble:
-            seed = first_seed(tree, range(seeds))
+            seed = first_seed(server.folder, range(seeds))
     return MutantResult(
         mutant=mutant, test=test, seed=seed, why=trouble or why, seconds=time.monotonic() - start
     )
@@ -168,26 +185,33 @@ def hunt(tree: Path, mutant: Mutant, seeds: int = SEEDS) -> MutantResult:
 
 def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
     """Yield the result of each mutant when it is ready; exit if the tests fail without a mutant."""
-    with tempfile.TemporaryDirectory(prefix="mutants-") as base, ThreadPoolExecutor(jobs) as pool:
-        Path(base).chmod(0o755)  # some tests run the copies as another user
-        trees: queue.SimpleQueue[Path] = queue.SimpleQueue()
-        for number in range(jobs):
-            copy_tree(Path(base) / str(number))
-            trees.put(Path(base) / str(number))
-        tests = sorted({test for mutant in mutants for test in mutant.tests})
-        baseline = _run([*_PYTEST, "-n", str(jobs), *tests], Path(base) / "0", BASELINE_LIMIT_S)
-        if baseline.returncode:
-            raise SystemExit(f"the tests fail with every check in place:\n{baseline.stdout}{baseline.stderr}")
+    with ExitStack() as stack:
+        idle: queue.SimpleQueue[PytestServer] = queue.SimpleQueue()
+        for _ in range(jobs):
+            idle.put(stack.enter_context(served_copy()))
+        pool = ThreadPoolExecutor(jobs)
+        stack.callback(pool.shutdown, cancel_futures=True)
 
-        def one(mutant: Mutant) -> MutantResult:
-            tree = trees.get()
+        def on_idle_server(work: Callable[[PytestServer, Task], Result], task: Task) -> Result:
+            server = idle.get()
             try:
-                return hunt(tree, mutant)
+                return work(server, task)
             finally:
-                trees.put(tree)
+                idle.put(server)
 
-        for done in as_completed([pool.submit(one, mutant) for mutant in mutants]):
+        tests = sorted({test for mutant in mutants for test in mutant.tests})
+        batches = (tests[start : start + BATCH] for start in range(0, len(tests), BATCH))
+        for checked in [pool.submit(on_idle_server, check_baseline, batch) for batch in batches]:
+            checked.result()
+        for done in as_completed([pool.submit(on_idle_server, hunt, mutant) for mutant in mutants]):
             yield done.result()
+
+
+def check_baseline(server: PytestServer, tests: Sequence[str]) -> None:
+    """Exit unless the tests pass without a mutant. They run in the same way as with one."""
+    code, output = server.run([*_OPTIONS, *tests], BASELINE_LIMIT_S)
+    if code != 0:
+        raise SystemExit(f"the tests do not pass with every check in place:\n{output}")
 
 
 def line_of(found: MutantResult) -> str:
@@ -218,14 +242,17 @@ def main(names: Sequence[str]) -> int:
     return 1 if survived else 0
 
 
-def _run(words: Sequence[str], tree: Path, limit_s: int = LIMIT_S) -> subprocess.CompletedProcess[str]:
-    environment = os.environ | {
+def _environment(tree: Path) -> dict[str, str]:
+    return os.environ | {
         "PYTHONPATH": clock.python_path(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),
         "HYPOTHESIS_NO_PLUGINS": "1",  # or each start would import trio, which comes with Selenium
     }
+
+
+def _run(words: Sequence[str], tree: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        words, cwd=tree, env=environment, capture_output=True, text=True, timeout=limit_s, check=False
+        words, cwd=tree, env=_environment(tree), capture_output=True, text=True, timeout=LIMIT_S, check=False
     )
 
 

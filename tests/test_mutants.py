@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import cache
 from importlib import import_module
 from itertools import accumulate
-from pathlib import Path
 from symtable import SymbolTable, symtable
 from types import CodeType
 
@@ -24,14 +23,16 @@ from tests.mutants import (
     ROOT,
     Mutant,
     MutantResult,
-    copy_tree,
+    check_baseline,
     hunt,
     line_of,
     main,
     mutated,
     parse_list,
     run_tests,
+    served_copy,
 )
+from tests.support.pytest_server import PytestServer
 from tests.support.source_texts import trees
 
 MUTANTS = parse_list(LIST.read_text())
@@ -46,11 +47,9 @@ HUNTED = (
 
 
 @pytest.fixture(scope="module")
-def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return a throw-away copy of the project."""
-    made = tmp_path_factory.mktemp("mutants") / "tree"
-    copy_tree(made)
-    return made
+def server() -> Iterator[PytestServer]:
+    with served_copy() as started:
+        yield started
 
 
 @pytest.mark.slow
@@ -126,37 +125,51 @@ def test_no_check_stands_twice_in_the_list() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", HUNTED)
-def test_a_check_switched_off_is_noticed(tree: Path, name: str) -> None:
-    found = hunt(tree, BY_NAME[name], seeds=0)
+def test_a_check_switched_off_is_noticed(server: PytestServer, name: str) -> None:
+    found = hunt(server, BY_NAME[name], seeds=0)
     assert found.is_caught and found.test.partition("[")[0] in {
         name.partition("[")[0] for name in BY_NAME[name].tests
     }
 
 
 @pytest.mark.slow
-def test_a_change_that_switches_nothing_off_is_told_as_not_caught(tree: Path) -> None:
+def test_a_change_that_switches_nothing_off_is_told_as_not_caught(server: PytestServer) -> None:
     harmless = replace(LEAF_PREV, replacement=LEAF_PREV.fragment.replace("(leaf.prev", "( leaf.prev"))
     harmless = replace(harmless, tests=("tests/ledger/records/test_wishes.py",))
-    found = hunt(tree, harmless, seeds=0)
+    found = hunt(server, harmless, seeds=0)
     assert not found.is_caught and "NOT CAUGHT (survived)" in line_of(found)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("replacement", ["(nowhere, 'leaf.prev'", "(((, 'leaf.prev'"])
-def test_a_program_that_does_not_run_is_not_caught(tree: Path, replacement: str) -> None:
+def test_a_program_that_does_not_run_is_not_caught(server: PytestServer, replacement: str) -> None:
     broken = replace(LEAF_PREV, replacement=replacement, tests=("tests/ledger/log/test_state.py",))
-    found = hunt(tree, broken, seeds=0)
+    found = hunt(server, broken, seeds=0)
     assert not found.is_caught and found.why.startswith("does not run")
 
 
 @pytest.mark.slow
-def test_a_copy_is_whole_again_after_a_mutant(tree: Path) -> None:
+def test_a_copy_is_whole_again_after_a_mutant(server: PytestServer) -> None:
     before = (ROOT / LEAF_PREV.module).read_text()
-    with mutated(tree, LEAF_PREV):
-        assert (tree / LEAF_PREV.module).read_text() != before
+    with mutated(server.folder, LEAF_PREV):
+        assert (server.folder / LEAF_PREV.module).read_text() != before
         assert (ROOT / LEAF_PREV.module).read_text() == before
-    assert (tree / LEAF_PREV.module).read_text() == before
-    assert run_tests(tree, ["tests/ledger/records/test_wishes.py"]) == ("", "")
+    assert (server.folder / LEAF_PREV.module).read_text() == before
+    assert run_tests(server, ["tests/ledger/records/test_wishes.py"]) == ("", "")
+
+
+@pytest.mark.slow
+def test_a_run_is_killed_at_its_time_limit_and_the_next_works(server: PytestServer) -> None:
+    (server.folder / "test_endless.py").write_text("import signal\nsignal.pause()\n")
+    code, _ = server.run(["test_endless.py"], limit_s=0.1)
+    assert code is None
+    assert run_tests(server, LEAF_PREV.tests) == ("", "")
+
+
+@pytest.mark.slow
+def test_a_test_that_fails_from_the_start_ends_the_hunt(server: PytestServer) -> None:
+    with mutated(server.folder, LEAF_PREV), pytest.raises(SystemExit, match="FAILED tests/ledger/"):
+        check_baseline(server, LEAF_PREV.tests)
 
 
 def test_the_seed_that_caught_a_mutant_is_told() -> None:
