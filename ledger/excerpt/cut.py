@@ -109,9 +109,10 @@ class _Cutter(Generic[Branch]):
         self._logs = logs
         self._standing = standing
         self._question = question
-        self._live = defaultdict[int, list[ProvenBranch[Branch]]](list)
-        for branch in standing.live:
-            self._live[branch.head.era].append(branch)
+        self._held = defaultdict[int, list[ProvenBranch[Branch]]](list)
+        """All branches by era. A void branch is shown only if a rival of the log continues it."""
+        for branch in (*standing.live, *standing.void):
+            self._held[branch.head.era].append(branch)
         self._branches = defaultdict[int, list[ProvenBranch[Branch]]](list)
         """Those that are shown, by era."""
         self._indexes = defaultdict[Head, set[int]](set)
@@ -151,8 +152,8 @@ class _Cutter(Generic[Branch]):
     def excerpt(self) -> Excerpt:
         """Return what was collected, with the proofs."""
         readers = [branch.reader for branch in self._shown_branches()]
-        evidence = list(self._open_pieces(readers, "evidence", self._is_convicting))
-        unexplained = list(self._open_pieces(readers, "unexplained", self._is_contradicting))
+        evidence = list(self._open_pieces("evidence", self._is_convicting))
+        unexplained = list(self._open_pieces("unexplained", self._is_contradicting))
         notes = [note for notes in self._notes.values() for note in notes]
         compared = [state for reader in readers for state in (reader.head, reader.kept) if state is not None]
         compared += self._standing.limits.heads
@@ -177,12 +178,14 @@ class _Cutter(Generic[Branch]):
     def _add_history(self, head: Head) -> None:
         for state in self._standing.branches.history(head):
             if not self._holders(state):
-                self._branches[state.era] += [
-                    branch for branch in self._live[state.era] if branch.has(state)
-                ][:1]
+                holders = [branch for branch in self._held[state.era] if branch.has(state)]
+                self._branches[state.era] += holders[:1]
 
     def _shown_branches(self) -> list[ProvenBranch[Branch]]:
         return [branch for era in sorted(self._branches) for branch in self._branches[era]]
+
+    def _shown_live(self, era: int) -> list[ProvenBranch[Branch]]:
+        return [branch for branch in self._branches[era] if not self._standing.is_void(branch.head)]
 
     def _holders(self, state: Head) -> list[ProvenBranch[Branch]]:
         return [branch for branch in self._branches[state.era] if branch.has(state)]
@@ -239,17 +242,16 @@ class _Cutter(Generic[Branch]):
                 self._show(history, term.place)
                 self._pinned.update(pin[1] for pin in term.adopt.cards.values() if pin)
 
-    def _open_pieces(
-        self, readers: Iterable[Branch], kind: PieceKind, is_proof: Callable[[bytes, int], bool]
-    ) -> Iterator[bytes]:
+    def _open_pieces(self, kind: PieceKind, is_proof: Callable[[bytes, int], bool]) -> Iterator[bytes]:
         """Yield the first piece that proves a fork, of each era that is not repaired."""
-        for era, reader in {reader.head.era: reader for reader in readers}.items():
-            if not self._standing.is_repaired(era):
-                yield from islice((raw for raw in self._logs.pieces(reader, kind) if is_proof(raw, era)), 1)
+        for era, branches in self._held.items():
+            if branches and not self._standing.is_repaired(era):
+                pieces = self._logs.pieces(branches[0].reader, kind)
+                yield from islice((raw for raw in pieces if is_proof(raw, era)), 1)
 
     def _is_convicting(self, evidence: bytes, era: int) -> bool:
         """Return whether evidence convicts a shown key. A vote may have replaced the key that it accuses."""
-        log_keys = (branch.log_key for branch in self._branches[era])
+        log_keys = (branch.log_key for branch in self._shown_live(era))
         try:
             check_evidence(evidence, self._standing.limits.suspects(era, log_keys))
         except (Malformed, VerificationError):
@@ -263,7 +265,7 @@ class _Cutter(Generic[Branch]):
         return any(
             branch.reader.root_at(claimed.size) not in (None, claimed.root)
             and is_signed(note, verifier_of(claimed.origin, branch.log_key))
-            for branch in self._branches[era]
+            for branch in self._shown_live(era)
             if claimed.size > 0
         )
 

@@ -17,9 +17,10 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--nodes", action="store_true", help="play against real nodes on virtual time")
     parser.add_argument(
         "--draw",
-        choices=("mixed", "thefts", "floods"),
+        choices=("mixed", "thefts", "comebacks", "floods"),
         default="mixed",
-        help="games of all themes, games in which a thief gives himself rights, or games of repeated lies",
+        help="games of all themes, or only those in which a thief gives himself rights, builds on what a "
+        "vote has cut off, or repeats lies",
     )
     parser.add_argument(
         "--small",

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from ledger.errors import Conflict
+from ledger.excerpt.form import Question, parse_excerpt
 from ledger.origin import ERA_MAX
 from node.replicas.forks import BRANCHES_MAX
 from tests.adversary.command import Table
@@ -449,3 +451,55 @@ def test_a_side_branch_with_a_card_by_a_later_root_key_spoils_no_excerpt(game: G
     game.audit()
     assert game.liar.states[-1].is_valid
     assert game.liar.states[-1] in game.laws.last.held
+
+
+def void_era_two(game: Game, *, on: int = 4) -> None:
+    """Let a vote cut off state 5, which opens era 2. The liar gets the new root key too."""
+    game.found(size=3)
+    game.draft()
+    game.open(on=on, ask="")
+    game.vote(expels=False, may_cut=True)
+    game.steal()
+
+
+@pytest.mark.parametrize("on", [4, 3], ids=["at the final head", "before it"])
+@pytest.mark.parametrize("expels", [False, True], ids=["new key", "expelled"])
+def test_a_new_root_key_cannot_bring_back_a_void_era(game: Game, on: int, *, expels: bool) -> None:
+    """The void era adopts the vote's roster, so the opening of era 3 breaks no rule of leaves."""
+    void_era_two(game, on=on)
+    game.write(kind="adopt", ask="")
+    game.open()
+    game.audit()
+    assert game.liar.states[-1].is_valid
+    assert not is_certified(game)
+    assert headline(game) == "forked"
+    assert game.laws.last.end is game.liar.states[4]
+    game.heal(expels=expels)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("game", ["on nodes"], indirect=True)
+@pytest.mark.parametrize("on", [5, 4], ids=["in a void era", "beyond the final head"])
+def test_a_repair_refuses_to_build_on_what_a_vote_has_cut_off(game: Game, on: int) -> None:
+    void_era_two(game)
+    game.write(on=on, kind="adopt", ask="")
+    game.open(jump=2)
+    game.gossip()
+    game.truth.forgetful.add(LIAR)
+    game.agencies.rebuild(LIAR)
+    with pytest.raises(Conflict, match="vote on another root key"):
+        game.agencies.repair(LIAR, "fork", ())
+    game.heal(expels=False)
+
+
+def test_the_log_key_of_a_void_era_proves_no_fork_although_an_excerpt_shows_that_era(game: Game) -> None:
+    void_era_two(game)
+    game.write(ask="")
+    game.write(on=5, kind="adopt", ask="")
+    game.claim(longer=0)
+    game.open()
+    game.audit()
+    excerpt = parse_excerpt(game.agencies.excerpt("a", Question(agency=LIAR)))
+    assert len(excerpt.branches) == 3
+    assert not excerpt.evidence
+    assert not excerpt.unexplained

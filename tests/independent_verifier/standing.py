@@ -146,11 +146,15 @@ class Standing:
         histories = {one: self._history_at_end(one) for one in self.not_void if one.has_valid_opening}
         final = self.final_history
         candidates = [branch for branch, history in histories.items() if history[: len(final)] == final]
+        candidates = [branch for branch in candidates if not self._passes_void_branch(histories[branch])]
         if not self.standing_states:
             return candidates
         anchor = max(self.standing_states)
         anchored = [branch for branch in candidates if self._contains(histories[branch], anchor)]
         return anchored or candidates
+
+    def _passes_void_branch(self, history: History) -> bool:
+        return any(state[1] and not holder_of(state, self.not_void) for state in history)
 
     def _choose_log(self) -> BranchVerifier | None:
         candidates = self._candidates()

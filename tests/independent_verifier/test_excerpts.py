@@ -9,8 +9,10 @@ import pytest
 
 from ledger import codec
 from ledger.excerpt.form import Excerpt, Question, ShownBranch, format_message, parse_excerpt
+from ledger.forks.evidence import prove_openings
 from ledger.governance.events import Governance, Revoke
-from ledger.log.state import head_of
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import head_of, reconcile_of
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
@@ -21,7 +23,7 @@ from tests.simulator.remembered import worked_out_once
 from tests.support.both_judges import BothJudges, Verdict
 from tests.support.cut_files import excerpt_of
 from tests.support.edited_notes import Edits, edited_note, flipped
-from tests.support.forked_logs import cut, reopened, replace_root, work
+from tests.support.forked_logs import cut, era_after, era_card, reopened, replace_root, work
 from tests.support.ledger_files import ALL, evidence_of, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World, record, seed
 from tests.support.record_proofs import receipt
@@ -125,6 +127,19 @@ class Story:
         replace_root(self.log, head_of(cut(self.log, PLACE.index).state), 2)
         return self.certified()
 
+    def convicted_in_a_void_era(self) -> Files:
+        """The new root key opens era 2 twice, but the node holds only the thief's era of that number."""
+        end = head_of(self.log.state)
+        void = reopened([self.log], kept=end)
+        reconcile = reconcile_of(parse_leaf(void.leaves[0]).entry)
+        replace_root(self.log, end, 2)
+        openings = []
+        for log_key in ("one", "another"):
+            era = era_after([self.log], end, 2, log_key)
+            records = [era_card(era), era.adopt(), reconcile]
+            openings.append(parse_leaf(era.leaf(era.entry(records, by="root 2"))))
+        return tree(self.log, eras=(void,)) | {"log/district/2/evidence/0": prove_openings(*openings)}
+
     def two_transitions(self) -> Files:
         for name in ("arts", "music"):
             self.admit(name)
@@ -186,6 +201,7 @@ ENDINGS: dict[Ending, Verdict] = {
     Story.repaired_against_a_certificate: {"log.forked"},
     Story.kept_by_a_vote: PLACE,
     Story.voted_away: {"log.missing"},
+    Story.convicted_in_a_void_era: {"log.forked"},
     Story.two_transitions: PLACE,
     Story.trusted_transitions: PLACE,
     Story.outgrown: PLACE,
