@@ -3,9 +3,9 @@
 ``python -m tests.mutants [NAME...]`` prints which test caught each mutant, and exits with 1 if a mutant
 survives. The list of mutants is ``tests/safety_checks.txt``; `parse_list` describes its form.
 
-A mutant is applied to a temporary copy of the tree, and the unchanged copy must pass first. The mutant's own
-tests run, then the whole files of these tests, then the first seeds of the simulator. A mutant that does not
-run or takes too long counts as not caught.
+A mutant is applied to a temporary copy of the tree. The mutant's own tests run, then the whole files of these
+tests, then the first seeds of the simulator. A mutant that does not run or takes too long counts as not
+caught. In the end, each test that caught a mutant must pass in the unchanged copy.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
 """The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
 BASELINE_LIMIT_S = 1800
-"""The time limit for a batch of the list's tests, which must all pass on the unchanged code."""
+"""The time limit for a batch of tests that caught a mutant, and now run on the unchanged code."""
 BATCH = 25
 """The number of tests in such a batch: few enough that all copies finish at about the same time."""
 SEEDS = 20
@@ -184,7 +184,7 @@ def hunt(server: PytestServer, mutant: Mutant, seeds: int = SEEDS) -> MutantResu
 
 
 def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
-    """Yield the result of each mutant when it is ready; exit if the tests fail without a mutant."""
+    """Yield the result of each mutant when it is ready; then exit if a test also fails without its mutant."""
     with ExitStack() as stack:
         idle: queue.SimpleQueue[PytestServer] = queue.SimpleQueue()
         for _ in range(jobs):
@@ -199,17 +199,20 @@ def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
             finally:
                 idle.put(server)
 
-        tests = sorted({test for mutant in mutants for test in mutant.tests})
+        hunts = [pool.submit(on_idle_server, hunt, mutant) for mutant in mutants]
+        for done in as_completed(hunts):
+            yield done.result()
+        tests = sorted({test for done in hunts if (test := done.result().test)})
         batches = (tests[start : start + BATCH] for start in range(0, len(tests), BATCH))
         for checked in [pool.submit(on_idle_server, check_baseline, batch) for batch in batches]:
             checked.result()
-        for done in as_completed([pool.submit(on_idle_server, hunt, mutant) for mutant in mutants]):
-            yield done.result()
 
 
 def check_baseline(server: PytestServer, tests: Sequence[str]) -> None:
     """Exit unless the tests pass without a mutant. They run in the same way as with one."""
     code, output = server.run([*_OPTIONS, *tests], BASELINE_LIMIT_S)
+    if code is None:
+        raise SystemExit(f"with every check in place, the tests take over {BASELINE_LIMIT_S} s:\n{output}")
     if code != 0:
         raise SystemExit(f"the tests do not pass with every check in place:\n{output}")
 

@@ -23,8 +23,8 @@ from tests.mutants import (
     ROOT,
     Mutant,
     MutantResult,
-    check_baseline,
     hunt,
+    hunt_all,
     line_of,
     main,
     mutated,
@@ -167,9 +167,14 @@ def test_a_run_is_killed_at_its_time_limit_and_the_next_works(server: PytestServ
 
 
 @pytest.mark.slow
-def test_a_test_that_fails_from_the_start_ends_the_hunt(server: PytestServer) -> None:
-    with mutated(server.folder, LEAF_PREV), pytest.raises(SystemExit, match="FAILED tests/ledger/"):
-        check_baseline(server, LEAF_PREV.tests)
+def test_a_test_that_always_fails_is_no_proof_even_if_the_list_does_not_name_it(
+    server: PytestServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (server.folder / "tests/test_two.py").write_text("def test_named(): pass\ndef test_broken(): assert 0\n")
+    monkeypatch.setattr("tests.mutants.ROOT", server.folder)
+    mutant = replace(LEAF_PREV, tests=("tests/test_two.py::test_named",))
+    with pytest.raises(SystemExit, match=r"FAILED tests/test_two\.py::test_broken"):
+        list(hunt_all([mutant], jobs=1))
 
 
 def test_the_seed_that_caught_a_mutant_is_told() -> None:
