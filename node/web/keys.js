@@ -1,5 +1,5 @@
-// Ed25519 (RFC 8032) and X25519 (RFC 7748), from the browser's Web Crypto. Browsers before 2025 lack one or both, and only
-// those load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, and is no reason to fall back.
+// Ed25519 (RFC 8032) and X25519 (RFC 7748), from the browser's Web Crypto. Only browsers that fail `hasCurve`, like those
+// before 2025, load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, without a fallback.
 
 /* global TWEETNACL -- page.py */
 /* global fromBase64url, joined, unhex, utf8 -- bytes.js */
@@ -58,15 +58,16 @@ function browserKey(name, secret) {
   return crypto.subtle.importKey("pkcs8", joined(start, secret), {name}, true, [use]);
 }
 
-// Whether Web Crypto knows a curve's name. The test uses a fixed key, so no data can affect the result.
+// Whether Web Crypto can use a curve. The test uses a fixed key, so no data can affect the result. That key begins with
+// a zero byte, because WebKit on Linux knows both curves, but refuses all such keys with a DataError.
 async function hasCurve(name) {
   if (!(name in curvesKnown)) {
     try {
-      await browserKey(name, new Uint8Array(32).fill(1));
+      await browserKey(name, new Uint8Array(32).fill(1, 1));
       curvesKnown[name] = true;
     } catch (error) {
       // Old versions of Firefox call an unknown name a syntax error.
-      if (error.name !== "NotSupportedError" && error.name !== "SyntaxError") throw error;
+      if (!["NotSupportedError", "SyntaxError", "DataError"].includes(error.name)) throw error;
       curvesKnown[name] = false;
     }
   }

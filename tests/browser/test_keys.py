@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from nacl.public import PrivateKey
+from nacl.signing import SigningKey
 from qrcode import QRCode, constants
 from qrcode.util import MODE_8BIT_BYTE, QRData
 
@@ -13,6 +15,7 @@ from node.api import routes
 from node.web import tweetnacl
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
+from tests.browser.webkit import open_webkit
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.edwards_curve import RFC8032, SMALL_ORDER_X25519
 
@@ -47,6 +50,20 @@ def test_signatures_are_those_of_the_rfc_and_no_secret_is_zero(
     refusals = {browser.run(share, key.hex()) for key in SMALL_ORDER_X25519}
     assert refusals == {"OperationError" if has_curves else "strange"}
     assert browser.run(IS_LOADED) != has_curves
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("with_tweetnacl")
+def test_webkit_can_use_a_key_that_begins_with_zero(address: str) -> None:
+    """Its Web Crypto refuses such a key on Linux, and one slip in 256 has one."""
+    secret = b"\0" + b"\xa5" * 31
+    in_page = f"unhex('{secret.hex()}')"
+    with open_webkit() as browser:
+        browser.open(address)
+        signature = browser.run(f"signingKey({in_page}).then((key) => signatureOf(key, utf8('a'))).then(hex)")
+        sealing_key = browser.run(f"sharedSecret({in_page}, BASE_POINT).then(hex)")
+    assert signature == SigningKey(secret).sign(b"a").signature.hex()
+    assert sealing_key == bytes(PrivateKey(secret).public_key).hex()
 
 
 @pytest.mark.parametrize("broken", ["importKey", "exportKey"])

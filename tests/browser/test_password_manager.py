@@ -40,6 +40,8 @@ def own_browser() -> Iterator[Browser]:
 @pytest.fixture(params=["chromium", "firefox", pytest.param("webkit", marks=pytest.mark.long)])
 def any_browser(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[AnyBrowser]:
     """Each engine in turn. WebKit takes long to install, so only .ci/full has it."""
+    if request.param == "webkit":
+        request.getfixturevalue("with_tweetnacl")
     if request.param == "chromium":
         yield request.getfixturevalue("own_browser")
     else:
