@@ -55,7 +55,7 @@ def test_signatures_are_those_of_the_rfc_and_no_secret_is_zero(
 @pytest.mark.long
 @pytest.mark.usefixtures("with_tweetnacl")
 def test_webkit_can_use_a_key_that_begins_with_zero(address: str) -> None:
-    """Its Web Crypto refuses such a key on Linux, and one slip in 256 has one."""
+    """On Linux, WebKit's Web Crypto refuses these keys, so the page has to use TweetNaCl."""
     secret = b"\0" + b"\xa5" * 31
     in_page = f"unhex('{secret.hex()}')"
     with open_webkit() as browser:
