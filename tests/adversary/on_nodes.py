@@ -165,6 +165,9 @@ class OnNodes:
     def running(self) -> Collection[str]:
         return self._net.peers.keys()
 
+    def directory(self, name: str) -> Path:
+        return self._net.agencies[name].directory
+
     def start(self, name: str) -> None:
         self._truth.begin(name)
         self._install(name)

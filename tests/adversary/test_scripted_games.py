@@ -9,14 +9,15 @@ from collections.abc import Iterator
 
 import pytest
 
-from ledger.errors import Conflict
 from ledger.excerpt.form import Question, parse_excerpt
 from ledger.origin import ERA_MAX
 from node.replicas.forks import BRANCHES_MAX
 from tests.adversary.command import Table
 from tests.adversary.game import Game
 from tests.adversary.liar import FORGERIES, NO_ENTRIES
+from tests.adversary.on_nodes import OnNodes
 from tests.adversary.truth import LIAR
+from tests.support.operator_commands import files_in, say, write_secret
 
 
 @pytest.fixture(params=["in memory", pytest.param("on nodes", marks=pytest.mark.slow)])
@@ -487,8 +488,14 @@ def test_a_repair_refuses_to_build_on_what_a_vote_has_cut_off(game: Game, on: in
     game.gossip()
     game.truth.forgetful.add(LIAR)
     game.agencies.rebuild(LIAR)
-    with pytest.raises(Conflict, match="vote on another root key"):
-        game.agencies.repair(LIAR, "fork", ())
+    game.agencies.stop(LIAR)
+    assert isinstance(game.agencies, OnNodes)
+    directory = game.agencies.directory(LIAR)
+    write_secret(directory / "keys" / "root.key", game.truth.world.root_names[LIAR], "root")
+    before = files_in(directory)
+    said = say("repair", "--yes", "--no-fetch", "--ignore-other-copy", "--dir", directory, code=4)
+    assert "vote on another root key" in said
+    assert files_in(directory) == before
     game.heal(expels=False)
 
 
