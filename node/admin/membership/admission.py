@@ -157,8 +157,12 @@ def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> Admission
 
 
 def collect_votes(config: Config, draft: Roster, silent: Collection[str] = ()) -> AdmissionPlan:
-    """Collect the votes for a draft from all nodes; raise unless the draft is the next roster version."""
-    rosters = load_rosters(config)[0]
+    """Collect the votes for a draft from all nodes; raise unless the draft is the next or newest version."""
+    rosters, pairs = load_rosters(config)
+    if draft.version > 1 and draft.hash == rosters[-1].hash:  # gossip can bring it at any moment
+        _, signatures = pairs[draft.version]
+        carried = Ballot(before=rosters[-2], draft=draft).with_votes(signatures)
+        return AdmissionPlan(ballot=carried, other_voters=[])
     check_usable(draft)
     check_successor(rosters, draft)
     own = load_ballot(config.directory, rosters)

@@ -11,14 +11,18 @@ import pytest
 
 from cli.terminal import output
 from ledger.governance.events import Revoke, format_governance
+from ledger.governance.roster import Roster
 from node.admin.membership import log_ends, next_opening
+from node.admin.membership.admission import AdmissionPlan, collect_votes
+from node.directory.config import Config
 from node.directory.opening_file import SignedRepair, format_repair, read_repair
+from node.directory.rosters import has_version
 from node.service.agency_files import card_in_force
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
 from pledger.protocol.procedures import fetch_json
 from pledger.protocol.submission import Submission
-from tests.support.agencies import Agency, Nodes
+from tests.support.agencies import Agency, Nodes, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import (
     accept,
@@ -184,6 +188,27 @@ def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_aga
     for name in friends:
         assert key(f"district {name}").public_key.hex() in screen
         assert "author.revoked" in theft.refusal(owner.enrol(name, by=name))
+
+
+@pytest.mark.parametrize("voters", [["sport"], ["centre", "sport"]], ids=["own vote", "all votes"])
+def test_gossip_may_bring_the_roster_while_an_operator_posts_it(
+    theft: Theft, monkeypatch: pytest.MonkeyPatch, voters: list[str]
+) -> None:
+    def post(agency: str, voters: list[str]) -> dict[str, Any]:
+        files = [theft.folder / "next.json", *(theft.folder / f"{voter}.sig" for voter in voters)]
+        return ask("agency", "post", *files, "--dir", theft.agencies[agency].directory)
+
+    def collect_after_gossip(config: Config, draft: Roster) -> AdmissionPlan:
+        if config.agency == "sport":
+            post("centre", ["centre", "sport"])
+            wait_for(lambda: has_version(config.directory, draft.version))
+        return collect_votes(config, draft)
+
+    theft.draft()
+    theft.sign("centre")
+    theft.sign("sport")
+    monkeypatch.setattr("cli.commands.agency.roster_steps.collect_votes", collect_after_gossip)
+    assert post("sport", voters)["is_in_force"]
 
 
 def test_a_full_card_blocks_no_repair(theft: Theft) -> None:
