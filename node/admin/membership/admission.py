@@ -157,9 +157,9 @@ def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> Admission
 
 
 def collect_votes(config: Config, draft: Roster, silent: Collection[str] = ()) -> AdmissionPlan:
-    """Collect the votes for a draft from all nodes; raise unless the draft is the next or newest version."""
+    """Collect all nodes' votes for a draft; raise unless it follows the newest roster, or is that roster."""
     rosters, pairs = load_rosters(config)
-    if draft.version > 1 and draft.hash == rosters[-1].hash:  # gossip can bring it at any moment
+    if draft.version > 1 and draft.hash == rosters[-1].hash:  # gossip has outrun the caller
         _, signatures = pairs[draft.version]
         carried = Ballot(before=rosters[-2], draft=draft).with_votes(signatures)
         return AdmissionPlan(ballot=carried, other_voters=[])

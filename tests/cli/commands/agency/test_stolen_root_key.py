@@ -194,8 +194,8 @@ def test_forty_friends_are_revoked_by_an_offline_key_before_the_node_answers_aga
 def test_gossip_may_bring_the_roster_while_an_operator_posts_it(
     theft: Theft, monkeypatch: pytest.MonkeyPatch, voters: list[str]
 ) -> None:
-    def post(agency: str, voters: list[str]) -> dict[str, Any]:
-        files = [theft.folder / "next.json", *(theft.folder / f"{voter}.sig" for voter in voters)]
+    def post(agency: str, signers: list[str]) -> dict[str, Any]:
+        files = [theft.folder / "next.json", *(theft.folder / f"{name}.sig" for name in signers)]
         return ask("agency", "post", *files, "--dir", theft.agencies[agency].directory)
 
     def collect_after_gossip(config: Config, draft: Roster) -> AdmissionPlan:
