@@ -45,6 +45,7 @@ def read_rosters(
     """
     rosters = list(known)
     former = {agency for roster in known for agency in roster.agencies}
+    read_twice = None
     while len(rosters) < layout.VERSIONS_MAX:
         version = len(rosters) + 1
         files = {}
@@ -59,6 +60,9 @@ def read_rosters(
         raw, signatures = files.values()
         if raw is None and signatures is None and version > 1:
             return rosters, []
+        if raw is None and signatures is not None and read_twice != version:
+            read_twice = version  # a running node may have received it between the two reads
+            continue
         if raw is None or signatures is None:
             name = next(name for name, data in files.items() if data is None)
             return rosters, [violation("roster.missing", Sentence("{path} is missing", name), file=name)]
