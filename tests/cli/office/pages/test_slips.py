@@ -32,7 +32,8 @@ def test_slips_are_printed_once_and_forgotten(computer: Computer, office: Office
     assert missing(office) == 0
     assert "<img" not in (office._go("GET", page), office.html)[1]
     kept = b"".join(path.read_bytes() for path in computer.home.rglob("*") if path.is_file())
-    assert not [digits for digits in seeds if digits[:6].encode() in kept]
+    digits_kept = re.sub(rb"\D", b"", kept).decode()
+    assert not [digits for digits in seeds if digits[:12] in digits_kept]
 
 
 @pytest.mark.slow
