@@ -123,6 +123,7 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
         "2 dead_disk partners_dead_disk",
         "2 partner_vanishes dead_disk",
         "2 agency_leaves lost_databases address_in_settings",
+        "2 dead_disk remedy agency_leaves remedy snapshot_put_back_and_boot",
         "3 lost_laptop dead_disk partner_vanishes",
         "1 thiefs_card_and_stop",
         "2 stop_and_thiefs_era",

@@ -61,7 +61,7 @@ def file_findings(config: Config, hour: int, passphrase: str | None) -> list[Hea
             *_run(_check_owners(config), {}),
             *_policy_findings(config),
             *_run(_check_rosters(files), {LedgerError: "roster"}),
-            *_run(_check_key_file(config, passphrase), {LedgerError: "keys"}),
+            *_run(_check_key_file(files, passphrase), {LedgerError: "keys"}),
             *_run(_check_database(files, hour), {Damaged: "damaged", StoreError: "disk"}),
             *_run(_check_own_forks(files), {}),
         ]
@@ -141,7 +141,8 @@ def _check_rosters(files: AgencyFiles) -> Findings:
             yield HealthFinding("settings", detail)
 
 
-def _check_key_file(config: Config, passphrase: str | None) -> Findings:
+def _check_key_file(files: AgencyFiles, passphrase: str | None) -> Findings:
+    config = files.config
     path = config.directory / NODE_KEY_FILE
     if not is_file(path):
         yield HealthFinding("keys", f"{path} is missing")
@@ -151,7 +152,8 @@ def _check_key_file(config: Config, passphrase: str | None) -> Findings:
         yield HealthFinding("keys", f"{path}: the passphrase does not open it", remedy="passphrase")
     elif lacking := lacking_keys(config):
         detail = f"{path} lacks the {', '.join(lacking)} key that the agency's card names"
-        can_repair = has_new_root_key(config) or not has_foreign_keys(config)
+        is_open = not has_left(config.agency, files.rosters)  # a closed log gets no repair
+        can_repair = is_open and (has_new_root_key(config) or not has_foreign_keys(config))
         yield HealthFinding("keys", detail, remedy="repair" if can_repair else "")
 
 
