@@ -152,8 +152,8 @@ def _check_key_file(files: AgencyFiles, passphrase: str | None) -> Findings:
         yield HealthFinding("keys", f"{path}: the passphrase does not open it", remedy="passphrase")
     elif lacking := lacking_keys(config):
         detail = f"{path} lacks the {', '.join(lacking)} key that the agency's card names"
-        is_open = not has_left(config.agency, files.rosters)  # a closed log gets no repair
-        can_repair = is_open and (has_new_root_key(config) or not has_foreign_keys(config))
+        is_closed = has_left(config.agency, files.rosters)  # a closed log gets no repair
+        can_repair = not is_closed and (has_new_root_key(config) or not has_foreign_keys(config))
         yield HealthFinding("keys", detail, remedy="repair" if can_repair else "")
 
 
