@@ -230,8 +230,8 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
         pupil.local_id: (pupil.name, pupil.class_name) for pupil in new_computer.register().pupils.values()
     }
     assert found == {"7b-01": ("Полянская Дара", "7б"), "7a-21": ("Радугина Майя", "7а")}
-    # The year must stand alone, because a random hash can contain its digits.
-    assert not re.search(r"\b2013\b", single.stdout + str(both))
+    without_hashes = re.sub("[0-9a-f]{16,}", " ", single.stdout + str(both))  # a hash can contain any year
+    assert "2013" not in without_hashes
 
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
