@@ -105,17 +105,21 @@ class Inheritance:
         along with all others. What the owner's own staff have signed stays valid.
         """
         for key in sorted({placed.grant.key for placed in self._unconfirmed_grants()}):
-            grants = valid_grants(self._kept, key)
-            left = [placed for placed in grants if not _is_voided(placed, card)]
-            if left and not self._is_confirmed(grants[0].author, grants[0].place):
-                yield Revoke(key=key, suspect_from=grants[0].place)
+            first = self._kept.grants[key][0]
+            left = [placed for placed in valid_grants(self._kept, key) if not _is_voided(placed, card)]
+            if left and not self._is_confirmed(first.author, first.place):
+                yield Revoke(key=key, suspect_from=first.place)
             elif not all(self._is_confirmed(placed.author, placed.place) for placed in left):
                 yield Revoke(key=key, suspect_from=None)
 
     def _unconfirmed_grants(self) -> Iterator[PlacedGrant]:
-        """Yield the unconfirmed grants, ended ones too: the records and slips made under them still count."""
-        for key in self._kept.grants:
-            for placed in trusted_grants(self._kept, key):
+        """Yield the unconfirmed grants, ended ones too: the records and slips made under them still count.
+
+        A key's first grant counts even if it is void, because a thief can void it once it has been renewed.
+        """
+        for key, (first, *_) in self._kept.grants.items():
+            trusted = trusted_grants(self._kept, key)
+            for placed in [first, *trusted] if trusted and first not in trusted else trusted:
                 if not self._is_confirmed(placed.author, placed.place):
                     yield placed
 

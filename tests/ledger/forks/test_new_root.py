@@ -63,6 +63,23 @@ def test_a_renewal_by_the_owner_does_not_confirm_the_thiefs_friend(log: Log) -> 
     assert restricted(log).revokes == (Revoke(key=FRIEND, suspect_from=granted),)
 
 
+def test_a_thief_who_voids_his_own_grant_does_not_hide_his_renewed_friend(log: Log) -> None:
+    granted = write(log, log.grant("friend"), by="thief")
+    write(log, log.grant("friend"), by="registrar")
+    write(log, log.next_card(registrar_keys=(OWN,), void_from={THIEF: granted}))
+    assert restricted(log).revokes == (Revoke(key=FRIEND, suspect_from=granted),)
+
+
+def test_the_owner_is_asked_before_a_teacher_whose_first_grant_is_void_loses_her_records(log: Log) -> None:
+    """Her first registrar was honest and robbed. The folder does not know that registrar's key."""
+    granted = write(log, log.grant("friend"), by="thief")
+    write(log, log.next_card(registrar_keys=(OWN,), void_from={THIEF: granted}))
+    write(log, log.grant("friend"), by="registrar")
+    is_asked = THIEF in Inheritance(log.state.authority, CONFIRMED).registrars_in_doubt()
+    assert is_asked or not restricted(log).revokes
+    assert not restricted(log, replace(CONFIRMED, named_registrars={THIEF})).revokes
+
+
 def test_a_thief_who_revokes_his_own_key_does_not_save_its_records(log: Log) -> None:
     granted = write(log, log.grant("friend"))
     write(log, Revoke(key=FRIEND, suspect_from=None))
