@@ -118,8 +118,10 @@ class Inheritance:
         A key's first grant counts even if it is void, because a thief can void it once it has been renewed.
         """
         for key, (first, *_) in self._kept.grants.items():
-            trusted = trusted_grants(self._kept, key)
-            for placed in [first, *trusted] if trusted and first not in trusted else trusted:
+            counted = trusted_grants(self._kept, key)
+            if counted and first not in counted:
+                counted.insert(0, first)
+            for placed in counted:
                 if not self._is_confirmed(placed.author, placed.place):
                     yield placed
 

@@ -175,7 +175,7 @@ class ForkJudge:
             log.found.add(
                 "log.late_entry", f"entry {entry_id.hex()}, found after the repair, is not in the log"
             )
-        if repair.may_be_thiefs(self._standing, log.origin.era):
+        if repair.is_log_key_suspect(self._standing, log.origin.era):
             log.found.downgrade_rules({"log.late_entry"})
 
     def _warn_of_false_witnesses(
