@@ -57,6 +57,8 @@ from node.records.store.records import BodyStore, StoredBody, StoredEntry
 from node.records.store.scopes import Scopes
 from pledger.protocol.submission import Submission
 
+LOST_RIGHTS = "scope.opening"
+"""The rule under which records are refused until the node gets their author's rights back."""
 _FORM = "form "
 MISFILED_ALIAS = "misfiled "
 """Begins the alias of a misfiled record's withdrawal. The first digits of the withdrawal's hash follow. With
@@ -177,7 +179,7 @@ class Admission:
         if violations := check_root(private, submission):
             return violations
         assert judged.leaf is not None
-        if self.is_on_other_branch(entry_id):  # on a branch that the log does not have: late, or rejected
+        if self.is_on_other_branch(entry_id):  # late or rejected; see `node.records.intake.resent`
             return self._stored(private, entry_id, record_schema, place)
         if isinstance(submission, JudgedSubmission):
             stored = self._stored(private, entry_id, record_schema, place)
@@ -577,12 +579,17 @@ def lost_rights(scopes: Scopes, author: Author) -> list[Violation]:
     """Return a violation if this node has lost the clear text of all the grants of a member of staff."""
     if not author.grants or any(scopes.opening(grant.scope) for grant in author.grants):
         return []
+    return [rights_are_lost(author.key)]
+
+
+def rights_are_lost(key: bytes) -> Violation:
+    """Return the violation that tells a member of staff how to get lost rights back."""
     text = Sentence(
         "the node has lost your rights. Tell the registrar your school and role, and ask to have key {key} "
         "granted again",
-        author.key.hex(),
+        key.hex(),
     )
-    return [violation("scope.opening", text)]
+    return violation(LOST_RIGHTS, text)
 
 
 def opened_scopes(scopes: Scopes, author: Author) -> tuple[Scope, ...]:

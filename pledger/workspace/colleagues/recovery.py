@@ -1,35 +1,30 @@
 """Fetches missing records from the node, pupil by pupil, and stores them like a colleague's entries.
 
-The node signs the receipts itself, so a receipt alone would let it plant a record. A record is taken only if
-its entry is also signed by a key that a registrar has allowed to write such records at this school. The node
-can still withhold a record, or conceal that a key was revoked.
+The node cannot plant a record, because each is checked (`pledger.workspace.colleagues.authorship`). It can
+still withhold a record.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from http import HTTPStatus
 
-from ledger.crypto import is_signature
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.leaf import Leaf
-from ledger.records.erasure import StaffRight
 from ledger.records.private_entry import PrivateBodies
-from ledger.records.proven_grants import proven_registrars, rights_among
 from ledger.records.record import Record, parse_record
-from ledger.records.rights import is_own
 from pledger.i18n import say
 from pledger.news import News
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_receipt
-from pledger.protocol.recovery import RecordOrigin, ask_copies, ask_origin
+from pledger.protocol.recovery import ask_copies, ask_origin
 from pledger.protocol.submission import Submission
+from pledger.workspace.colleagues.authorship import ReceivedEntry
 from pledger.workspace.colleagues.completeness import compare_with_node
-from pledger.workspace.colleagues.exchange import check_entry, take_missing
+from pledger.workspace.colleagues.exchange import take_missing
 from pledger.workspace.colleagues.file import ColleagueFile
 from pledger.workspace.store.hidden import HIDDEN
 from pledger.workspace.store.missing import MISSING, MissingRecords
@@ -45,27 +40,12 @@ so shorter rounds would make the whole slower."""
 _MINUTE_MS = 60_000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProvenEntry:
-    """An entry of the log without its records, and the rights of its author."""
-
-    stored: OutboxEntry
-    hashes: frozenset[bytes]
-    rights: Sequence[StaffRight]
-
-    def proves(self, record: Record) -> bool:
-        """Return whether the entry contains a record, and its author had the right to write it."""
-        return record.hash in self.hashes and any(
-            record.kind in right.scope.kinds and is_own(right.scope, record) for right in self.rights
-        )
-
-
 @dataclass(slots=True, kw_only=True)
 class _Round:
     """The records that a download round has fetched and checked, but not stored yet."""
 
     session: Session
-    entries: dict[bytes, ProvenEntry] = field(default_factory=dict)
+    entries: dict[bytes, ReceivedEntry] = field(default_factory=dict)
     records: dict[bytes, list[Record]] = field(default_factory=dict)
     """By the id of their entry."""
     hidden: dict[bytes, frozenset[bytes]] = field(default_factory=dict)
@@ -84,10 +64,9 @@ class _Round:
             record = parse_record(owner_part, shown_part)
             if entry_id not in self.entries:
                 self.entries[entry_id] = fetch_entry(session, entry_id, record)
-            if record.pseudonym != pseudonym or not self.entries[entry_id].proves(record):
-                raise VerificationError(
-                    "the node sent a record that was not signed by anybody at your school"
-                )
+            if record.pseudonym != pseudonym:
+                raise VerificationError("the node answered with a different record from the requested record")
+            self.entries[entry_id].check_records([record])
             found[record.hash] = entry_id, record
         for entry_id, record in found.values():
             self.records.setdefault(entry_id, []).append(record)
@@ -98,7 +77,8 @@ class _Round:
         session = self.session
         for entry_id in sorted(self.records, key=lambda name: self.entries[name].stored.created_ms):
             [stored] = session.shared.accepted_among([entry_id]) or [self.entries[entry_id].stored]
-            take_missing(session, ColleagueFile(entries=(stored.with_records(self.records[entry_id]),)))
+            file = ColleagueFile(entries=(stored.with_records(self.records[entry_id]),))
+            take_missing(session, file, is_checked=True)
         decided = DECISIONS.read(session.store)  # a subject that the school has removed stays removed
         fields = (record.fields for records in self.records.values() for record in records)
         unknown = (row for row in fields if ("subject_title", row.get("subject_title", "")) not in decided)
@@ -169,7 +149,7 @@ def _fetch_queued(fetched: _Round) -> None:
                 return
 
 
-def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ProvenEntry:
+def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ReceivedEntry:
     """Fetch and check the entry of a record; raise `Malformed` or `VerificationError` for a false answer."""
     origin = session.ask(partial(ask_origin, record.hash))
     with session.client() as client:
@@ -183,29 +163,7 @@ def fetch_entry(session: Session, entry_id: bytes, record: Record) -> ProvenEntr
         receipt=receipt,
         gone=origin.hashes,
     )
-    check_entry(session, stored)
-    return ProvenEntry(
-        stored=stored, hashes=frozenset(origin.hashes), rights=_rights_of(session, leaf, origin)
-    )
-
-
-def _rights_of(session: Session, leaf: Leaf, origin: RecordOrigin) -> list[StaffRight]:
-    """Return the proven rights that an entry's author had at this school; none for a false signature."""
-    workspace = session.workspace
-    header = leaf.header
-    ledger_id = workspace.ledger_id
-    agency = workspace.settings.agency
-    if (header.ledger_id, header.agency) != (ledger_id, agency) or not is_signature(
-        *leaf.entry.signed_message
-    ):
-        return []
-    roots = {roster.agencies[agency] for roster in workspace.rosters() if agency in roster.agencies}
-    grantors = roots | proven_registrars(origin.cards, ledger_id, agency, roots)
-    return [
-        right
-        for right in rights_among(origin.grants, ledger_id, agency, grantors)
-        if right.key == header.author and right.scope.unit == workspace.settings.unit
-    ]
+    return ReceivedEntry(session, stored, origin)
 
 
 def _signed_ms(leaf: Leaf, index: int) -> int:

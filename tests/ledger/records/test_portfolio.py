@@ -12,7 +12,15 @@ from typing import Any
 import pytest
 
 from ledger.log.leaf import HOUR_MAX
-from ledger.records.portfolio import RecordAuthor, add, add_to_summary, consent_fault, order_in_entry
+from ledger.records.portfolio import (
+    RecordAuthor,
+    add,
+    add_to_summary,
+    consent_fault,
+    order_in_entry,
+    portfolio_records,
+)
+from ledger.records.received import judge_received
 from ledger.records.record import Basis, Record
 from tests.support.attacks import Attack, collector
 from tests.support.memory_ledger import DAY, key, record
@@ -20,6 +28,7 @@ from tests.support.portfolios import (
     CLERK,
     FIRST_DAY,
     IN_TWO_DAYS,
+    RECORD_SCHEMA,
     SYSTEM,
     TODAY,
     TOMORROW,
@@ -64,6 +73,18 @@ def test_the_attack_is_named_and_changes_nothing(case: Attack) -> None:
     assert all(violation.record == one.hash for violation in found)
     assert anna.portfolio == before
     anna.take(record("notice", number=66, text_hash="ef" * 32))
+
+
+@pytest.mark.parametrize("case", ATTACKS, ids=str)
+def test_an_attack_on_form_or_right_is_refused_even_if_a_thief_has_logged_it(case: Attack) -> None:
+    """The other attacks break only rules that a missing record could satisfy."""
+    anna = newcomer() if case.options.get("new") else pupil()
+    made = case.make(anna)
+    one, author = (made, CLERK) if isinstance(made, Record) else made
+    earlier = portfolio_records(anna.portfolio).known.values()
+    found = judge_received([anna.portfolio.record_schema], [one], author, day=DAY, earlier=earlier)
+    is_excused = case.rule in RULES_OF_HISTORY or case.make in ATTACKS_OF_HISTORY
+    assert (case.rule in {violation.rule.name for violation in found}) != is_excused
 
 
 @attack("record.kind")
@@ -395,6 +416,31 @@ def a_correction_onto_another_fact_that_stands(anna: GrowingPortfolio) -> Record
 
 
 # What must go
+
+
+RULES_OF_HISTORY = ("record.notice", "record.enrolment", "record.declined", "record.identity")
+ATTACKS_OF_HISTORY = (
+    a_date_before_the_first_enrolment,
+    a_correction_of_a_record_that_is_not_live,
+    a_correction_of_another_pupils_record,
+    a_withdrawal_of_a_withdrawn_record,
+)
+
+
+def test_the_withdrawal_of_a_missing_exam_passes_for_its_examiner() -> None:
+    ending = withdrawal(exam(), issuer="exams")
+    assert not judge_received([RECORD_SCHEMA], [ending], EXAMINER, day=DAY)
+    assert judge_received([RECORD_SCHEMA], [ending], CLERK, day=DAY)
+
+
+def test_a_received_record_may_have_been_written_under_any_of_the_given_terms() -> None:
+    """The clerk's key became a feed's, and the retention time ended before a repair moved the entry."""
+    both = replace(CLERK, scopes=(*staff("feed").scopes, *CLERK.scopes))
+    assert not judge_received([RECORD_SCHEMA], [withdrawal(award())], both, day=DAY)
+    assert not judge_received([RECORD_SCHEMA], [award()], CLERK, day=DAY + 100 * 365)
+    narrower = replace(RECORD_SCHEMA, kinds={})
+    assert not judge_received([narrower, RECORD_SCHEMA], [award()], CLERK, day=DAY)
+    assert judge_received([narrower], [award()], CLERK, day=DAY)
 
 
 def test_a_conflict_names_the_existing_record_and_whether_it_is_equal() -> None:

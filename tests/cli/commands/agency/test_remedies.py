@@ -31,7 +31,7 @@ from tests.support.forking_nodes import (
     stop_and_restore,
     take,
 )
-from tests.support.memory_ledger import DAY, HOUR, key, seed
+from tests.support.memory_ledger import DAY, HOUR, key, record, seed
 from tests.support.operator_commands import (
     accept,
     answer_to,
@@ -44,6 +44,7 @@ from tests.support.operator_commands import (
 )
 from tests.support.remedies import ending, stop
 from tests.support.rest import at_rest
+from tests.support.stolen_log import appending_unseen
 from tests.support.virtual_network import net_of
 
 
@@ -57,6 +58,42 @@ def test_every_state_and_every_remedy_has_a_test_that_sees_it_end() -> None:
 @pytest.fixture
 def agency(tmp_path: Path) -> Agency:
     return founded(tmp_path)["district"]
+
+
+# Records that a thief of the node's keys has put into the log.
+
+
+def plant_prize(agency: Agency, nodes: Nodes, by: str) -> None:
+    """Let a key sign a prize that it may not write; log the entry, send its record, and restart the node."""
+    planted = agency.entry([record("contest_award", title="Invented", date="2026-09-02")], by=by)
+    with appending_unseen():
+        accept(agency, planted)
+    assert not isinstance(answer_to(agency, planted), bytes)
+    stop(nodes, agency)
+    nodes.serve(agency)
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+@pytest.mark.slow
+def test_an_accomplice_is_named_and_revoked(agency: Agency, nodes: Nodes, is_revoked: bool) -> None:
+    nodes.serve(agency)
+    accept(agency, agency.grant("teacher", role="subject_teacher", kinds=("subject_result",)))
+    plant_prize(agency, nodes, "teacher")
+    if is_revoked:
+        accept(agency, agency.revoke("teacher"))
+    with ending("records_refused", agency) as remedy:
+        assert key("district teacher").public_key.hex() in remedy.text
+        remedy.type("pledger staff revoke")
+
+
+@pytest.mark.slow
+def test_records_that_are_signed_with_the_nodes_own_key(agency: Agency, nodes: Nodes) -> None:
+    nodes.serve(agency)
+    plant_prize(agency, nodes, "system")
+    with ending("stolen_node_key", agency) as remedy:
+        remedy.type("pledger repair")
+        stop(nodes, agency)
+        nodes.serve(agency)
 
 
 # Contents that were lost.

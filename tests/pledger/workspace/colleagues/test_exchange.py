@@ -6,11 +6,20 @@ import os
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from ledger.errors import LedgerError, VerificationError
+from ledger.governance.authorization import Author
+from ledger.log.leaf import make_leaf
+from ledger.records.private_entry import PrivateBodies, sign_private
 from ledger.records.record import Record
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
+from ledger.tlog.merkle import leaf_hash
+from ledger.tlog.proof import TlogProof, format_proof
+from node.records.access.recovery import Recovery
+from pledger.protocol.submission import Submission
 from pledger.workspace.catch_up import catch_up
 from pledger.workspace.colleagues.exchange import (
     KEPT_DAYS,
@@ -31,7 +40,7 @@ from pledger.workspace.store.outbox import OutboxEntry
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, file_for, grant, live_records, stopped_node
 from tests.support.lying_node import lying_node
-from tests.support.memory_ledger import key
+from tests.support.memory_ledger import key, record
 from tests.support.pupil_changes import at_work, join, move_up, rename
 from tests.support.staff_workspace import UNIT
 
@@ -211,6 +220,72 @@ def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
         with pytest.raises(LedgerError, match=reason):
             take(forged)
     assert take(entry) == 1
+
+
+def with_forged_receipt(true: OutboxEntry, invented: Record, by: str, *, is_signed: bool) -> OutboxEntry:
+    """Return an entry that no node has seen, with a receipt by the stolen log key."""
+    header = true.submission.entry.header
+    bodies = PrivateBodies(padding_seed=bytes(32), records=(invented,))
+    entry = sign_private(
+        bodies, signer=key(by), ledger_id=header.ledger_id, agency="district", created_day=header.created_day
+    )
+    if not is_signed:
+        entry = replace(entry, signature=bytes(64))
+    leaf = make_leaf(entry, prev=bytes(32), received_hour=header.created_day * 24).raw
+    head = Checkpoint(origin="test/district/1", size=1, root=leaf_hash(leaf))
+    proof = TlogProof(extra=leaf, index=0, hashes=(), checkpoint=sign_checkpoint(head, key("district log")))
+    submission = Submission(entry=entry, private=bodies)
+    return OutboxEntry(
+        submission=submission, created_ms=true.created_ms, state="accepted", receipt=format_proof(proof)
+    )
+
+
+@pytest.mark.slow
+def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
+    """The node supports her too: it shows the grants of every author."""
+    look(clerk, colleague)
+    grant(clerk.agency, "teacher", role="subject_teacher", kinds=("attendance_summary",))
+    before = everything_on(colleague)
+    true = before[0]
+    honest_origin = Recovery.origin
+
+    def take(invented: Record, by: str, *, is_signed: bool = True) -> int:
+        def origin(self: Recovery, asker: Author, _: bytes) -> dict[str, Any]:
+            answer = honest_origin(self, asker, true.records[0].hash)
+            grants = self.access.grants_at(key(by).public_key, {UNIT})
+            leaves = [[self.access.sequencer.leaf_at(placed.place).raw, scope] for placed, scope in grants]
+            return {**(answer or {}), "grants": leaves}
+
+        file = ColleagueFile(entries=(with_forged_receipt(true, invented, by, is_signed=is_signed),))
+        with at_work(colleague) as session, pytest.MonkeyPatch.context() as patch:
+            patch.setattr(Recovery, "origin", origin)
+            return add_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
+
+    mark = record(subject_title="Invented")
+    with pytest.raises(VerificationError, match="not signed by its author"):
+        take(mark, "district clerk", is_signed=False)
+    for invented, by in (
+        (mark, "never granted"),
+        (mark, "district teacher"),
+        (mark, "district system"),
+        (record(value="six"), "district clerk"),
+    ):
+        with pytest.raises(VerificationError, match="invalid, or that it had no right"):
+            take(invented, by)
+    assert everything_on(colleague) == before
+    assert take(mark, "district clerk") == 1, "only the faults above were refused"
+
+
+@pytest.mark.slow
+def test_a_file_waits_until_the_node_can_show_its_authors_rights(
+    clerk: Clerk, colleague: Clerk, folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    look(clerk)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Recovery, "origin", lambda *_: None)
+        assert look(colleague) == 0
+    assert "rights cannot be checked" in " ".join(capsys.readouterr().err.split()) and not marks(colleague)
+    assert look(colleague) == 2
 
 
 def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:

@@ -178,9 +178,10 @@ def test_colleagues_who_were_given_their_records_read_nothing_at_the_node(
     teacher = member_of(clerk, "teacher", role="class_teacher", kinds=("subject_result",))
     exchange(clerk, teacher)
     members = [clerk, teacher, colleague_of(clerk)]
-    assert asked == ["latest", "latest"]
+    once = ["origin", "latest"] * 2  # each asks for the clerk's grants, and whether an entry is missing
+    assert asked == once
     assert [fetch(member) for member in members] == [MissingRecords()] * 3
-    assert asked == ["latest", "latest"] and not family.ask("see")["looks"]
+    assert asked == once and not family.ask("see")["looks"]
 
 
 def give_register_without_records(giver: Clerk, taker: Clerk) -> None:
