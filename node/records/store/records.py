@@ -71,7 +71,7 @@ SCHEMA = Schema(
             "CREATE TABLE summary_generation (number INTEGER PRIMARY KEY)",
             "DROP TABLE IF EXISTS erasing",
         ),
-        ("CREATE TABLE refused_entry (entry_id BLOB PRIMARY KEY) WITHOUT ROWID",),
+        ("CREATE TABLE invalid_entry (entry_id BLOB PRIMARY KEY) WITHOUT ROWID",),
     ),
 )
 

@@ -117,16 +117,14 @@ def test_what_is_changed_and_changed_back_in_one_commit_is_stored_as_it_was(scho
 def test_a_body_that_comes_back_is_not_hidden_by_a_summary_made_without_it(school: SummarySchool) -> None:
     """The log came back from the peers without its bodies."""
     enrol(school, "anna", "boris")
-    give_key(school, "anna")
-    declined = school.entry([("declined", "anna", 0)])
-    assert school.refusals(declined) == [[]]
-    assert declined.private is not None
-    _forget(school, declined)
+    notice_withdrawn = school.entry([("withdraw", "anna", 1)])
+    assert school.refusals(notice_withdrawn) == [[]]
+    _forget(school, notice_withdrawn)
     assert school.refusals(school.entry([("math", "anna", 0)])) == [[]]
-    assert school.refusals(declined) == [[]]
+    assert school.refusals(notice_withdrawn) == [[]]
     school.check_rows()
     late = [("clerk", school.entry([("physics", "boris", 0), ("physics", "anna", 0)]))]
-    assert school.refusals(late[0][1]) == school.verdicts(late) == [["record.declined"]]
+    assert school.refusals(late[0][1]) == school.verdicts(late) == [["record.notice"]]
 
 
 def _forget(school: SummarySchool, entry: Submission) -> None:
@@ -176,13 +174,12 @@ def test_what_a_batch_took_before_an_entry_of_another_branch_still_counts(school
 
 def test_what_a_batch_took_before_a_body_came_back_still_counts(school: SummarySchool) -> None:
     enrol(school, "anna", "boris")
-    give_key(school, "boris")
-    declined = school.entry([("declined", "boris", 0)])
-    assert school.refusals(declined) == [[]]
-    _forget(school, declined)
-    batch = [school.entry([("physics", "anna", 0), ("math", "boris", 0)]), declined]
+    notice_withdrawn = school.entry([("withdraw", "boris", 1)])
+    assert school.refusals(notice_withdrawn) == [[]]
+    _forget(school, notice_withdrawn)
+    batch = [school.entry([("physics", "anna", 0), ("math", "boris", 0)]), notice_withdrawn]
     late = school.entry([("physics", "anna", 1), ("physics", "boris", 0)])
-    assert school.refusals(*batch, late) == [[], [], ["record.declined", "record.identity"]]
+    assert school.refusals(*batch, late) == [[], [], ["record.identity", "record.notice"]]
 
 
 def test_the_first_record_of_a_batch_changes_what_the_next_may(school: SummarySchool) -> None:
