@@ -98,6 +98,19 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
 
 
+@pytest.mark.slow
+def test_the_name_of_a_file_confirms_no_guess_about_the_class_register(
+    clerk: Clerk, colleague: Clerk, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two computers that send the same names call their files differently."""
+    monkeypatch.setattr("pledger.workspace.colleagues.exchange._register_file", lambda _: ColleagueFile())
+    digests = set[str]()
+    for member in (clerk, colleague):
+        look(member)
+        digests |= {path.name.split("-")[1] for path in folder.glob("*/names-*")}
+    assert len(digests) == 2
+
+
 @pytest.mark.parametrize("forged", [None, b"", bytes(64), bytes(65)])
 @pytest.mark.slow
 def test_files_that_somebody_deletes_from_the_folder_are_written_again(
