@@ -111,16 +111,16 @@ def withdraw_command(
     If a record was entered for the wrong pupil, move it instead: open the pupil's page in pledger office.
     """
     corrector = Corrector(session)
+    entries = {name: records_of(session, name) for name in map(str.lower, names)}
+    single = corrector.find_all((name for name, whole in entries.items() if not whole), offline=offline)
     corrections: list[Correction] = []
-    for name in map(str.lower, names):
-        if whole := records_of(session, name):
+    for name, whole in entries.items():
+        if whole:
             corrections += [
                 corrector.take_back(record, reason, _record_label(record.hash.hex())) for record in whole
             ]
         else:
-            corrections.append(
-                corrector.withdraw(corrector.find(name, offline=offline), reason, _record_label(name))
-            )
+            corrections.append(corrector.withdraw(single[name], reason, _record_label(name)))
     answer = _confirm_and_record(session, corrections, yes=yes, offline=offline)
     output.show_answer(answer, mended=[_correction_value(correction) for correction in corrections])
 

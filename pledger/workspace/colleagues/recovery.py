@@ -128,12 +128,16 @@ def _queue_shown_again(session: Session) -> None:
 
 
 def _fetch_queued(fetched: _Round) -> None:
-    """Fetch the pupils who attend the school first, and class by class, because a class shares entries."""
+    """Fetch the pupils who attend the school first, and class by class, because a class shares entries.
+
+    Within a class they go by pseudonym, because the order of the class register would name them.
+    """
     session = fetched.session
     end_s = time.monotonic() + ROUND_S
-    pupils = sorted(session.register.pupils.values(), key=lambda pupil: (not pupil.is_here, pupil.class_name))
-    places = {pupil.pseudonym: place for place, pupil in enumerate(pupils)}
-    queued = sorted(MISSING.read(session.store).queued, key=lambda name: places.get(name, len(places)))
+    pupils = session.register.pupils.values()
+    classes = {pupil.pseudonym: (not pupil.is_here, pupil.class_name) for pupil in pupils}
+    queued = sorted(MISSING.read(session.store).queued)
+    queued.sort(key=lambda pseudonym: (pseudonym not in classes, classes.get(pseudonym)))
     with session.screen.progress() as progress:
         for done, pseudonym in enumerate(queued, start=1):
             try:
