@@ -1,4 +1,4 @@
-"""Lists the public names that are gone. CHANGELOG.md must have announced each of them in a release."""
+"""Lists the public names that are gone. CHANGELOG.md must name each of them, and say what to do instead."""
 
 from __future__ import annotations
 

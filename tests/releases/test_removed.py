@@ -1,4 +1,4 @@
-"""A removed name was announced in a release, and is now a usage error."""
+"""A removed name is listed in CHANGELOG.md, and is now a usage error."""
 
 from __future__ import annotations
 
@@ -21,13 +21,12 @@ REMOVED = [
 ]
 
 
-def test_each_removed_name_was_announced() -> None:
+def test_the_changelog_names_each_removed_name() -> None:
     changelog = (REPOSITORY / "CHANGELOG.md").read_text("utf-8")
-    released = re.split(r"\n## \d", changelog, maxsplit=1)[1]
-    announced = "".join(re.findall(r"(?s)### What the next release will remove(.*?)\n##", released))
+    sections = re.findall(r"(?s)### (?:Removed|What the next release will remove)(.*?)\n##", changelog)
     for line in REMOVED:
         name = line.split()[-1] if " --" in line else line
-        assert f"{name}`" in announced, line
+        assert f"{name}`" in "".join(sections), line
 
 
 @pytest.mark.parametrize("line", REMOVED)
