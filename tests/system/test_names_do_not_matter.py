@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date
 from functools import cache
-from itertools import cycle, product
+from itertools import cycle, product, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -339,7 +339,8 @@ def first_time() -> dict[str, list[Message]]:
 @given(children=st.permutations(range(len(NAMES))).filter(lambda children: children != sorted(children)))
 def test_the_node_is_told_the_same_whoever_has_which_name(children: list[int]) -> None:
     for step, messages in told(children).items():
-        assert messages == first_time()[step], step
+        for message, expected in zip_longest(messages, first_time()[step]):
+            assert message == expected, step
 
 
 def test_staff_still_see_the_rows_of_their_list() -> None:
