@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.proofs.inventory import parse_saved
+from ledger.proofs.saved_file import parse_saved
 from ledger.records.slip import share_of
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 
 from ledger.errors import VerificationError
-from ledger.proofs.inventory import Conviction, SavedRecords, parse_saved
+from ledger.proofs.inventory import Conviction
+from ledger.proofs.saved_file import SavedRecords, parse_saved
 from tests.simulator.rereading import Tree
 from tests.support.family_slips import in_json
 from tests.support.record_proofs import verify_saved

@@ -8,7 +8,7 @@ import pytest
 
 from ledger import codec
 from ledger.errors import Malformed
-from ledger.proofs.inventory import parse_inventory, parse_saved
+from ledger.proofs.saved_file import parse_inventory, parse_saved
 from tests.support.memory_ledger import World, record, seed
 from tests.support.record_proofs import RECORDS, shown
 

@@ -10,7 +10,7 @@ from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
 from ledger.proofs.claim import parse_claim
-from ledger.proofs.inventory import SavedRecords
+from ledger.proofs.saved_file import SavedRecords
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.trust import trust_in
 from pledger.dossier.log_tail import TailReader

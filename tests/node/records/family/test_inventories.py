@@ -15,8 +15,8 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.proofs.inventory import SavedRecords, parse_saved
 from ledger.proofs.record_proof import make_record_proof
+from ledger.proofs.saved_file import SavedRecords, parse_saved
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.trust import trust_in
