@@ -219,12 +219,12 @@ class LogView:
         fitting = [logged for name, logged in self.entries.items() if name.startswith(question.entries[0])]
         return fitting[0] if len(fitting) == 1 else None
 
-    def last_place_of(self, size: int, root: bytes) -> Place | None:
-        """Return the place of the last leaf of a state, if that is shown to lie on the log in any era."""
-        for branch in self.standing.live:
-            if size <= self.standing.kept_size(branch.reader) and branch.reader.root_at(size) == root:
-                return Place(branch.head.era, size - 1)
-        return None
+    def has_state(self, size: int, root: bytes) -> bool:
+        """Return whether a state is shown to lie on the log, in any era."""
+        return any(
+            size <= self.standing.kept_size(branch.reader) and branch.reader.root_at(size) == root
+            for branch in self.standing.live
+        )
 
     def has_signed(self, note: Note) -> bool:
         """Return whether a checkpoint has the signature of a shown log key of its era."""

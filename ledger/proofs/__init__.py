@@ -1,1 +1,1 @@
-"""Checks what a family or an outsider holds: receipts, single records, awards and inventories."""
+"""Checks what a family or an outsider holds: receipts, single records, awards and saved files."""

@@ -22,7 +22,7 @@ from ledger.origin import Place
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import is_kept_by
-from ledger.schema.record_types import ends_in, is_misfiled, is_withdrawal
+from ledger.schema.record_types import ends_in, is_withdrawal
 
 _NEVER = "9999-12-31"
 
@@ -79,7 +79,7 @@ def hidden_after_leaving(portfolio: Portfolio, logged: Callable[[Record], Logged
 
     hidden = {name for name, record in portfolio_records(portfolio).known.items() if is_hidden(record)}
     endings = (after for name, (_, after) in portfolio.ended.items() if name in hidden)
-    return hidden | {after.hash for after in endings if _is_plain_withdrawal(after)}
+    return hidden | {after.hash for after in endings if is_withdrawal(after.fields)}
 
 
 def may_destroy(record: Record) -> bool:
@@ -122,13 +122,3 @@ def _is_examination(result: Record) -> bool:
 def _is_issuers_access(record: Record) -> bool:
     is_own_agency = record.kind == "access" and "agency" not in record.fields
     return is_own_agency and not is_kept_by(record.pseudonym, record.fields.get("school", ""))
-
-
-def _is_plain_withdrawal(record: Record) -> bool:
-    """Return whether a record withdraws another without destroying it.
-
-    Only such a withdrawal is hidden with its result. A withdrawal as misfiled has to stay in the saved file,
-    or an older file that has the destroyed result would seem to prove the node dishonest
-    (`ledger.proofs.inventory`).
-    """
-    return is_withdrawal(record.fields) and not is_misfiled(record.fields)

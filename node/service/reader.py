@@ -240,7 +240,6 @@ def _open_router(
         ledger_id=rosters[0].hash,
         database=database,
         access=access,
-        inventories=_ABSENT,
         shares=_ABSENT,
         awards=_ABSENT,
     )

@@ -177,7 +177,7 @@ class TailReader:
         before = None
         while batch := tuple(islice(places, WANTED_MAX)):
             later = self._ask(Question(agency=origin.agency, places=batch, sizes=(end.size,)))
-            if not (later and later.last_place_of(end.size, end.root) and later.leaves.keys() >= set(batch)):
+            if not (later and later.has_state(end.size, end.root) and later.leaves.keys() >= set(batch)):
                 raise MissingData("the node's answers about {origin} do not fit together: try again", origin)
             for place in batch:
                 leaf = later.leaves[place].leaf

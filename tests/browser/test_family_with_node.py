@@ -75,14 +75,13 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
 
 
 def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tmp_path: Path) -> None:
-    """The file has all records and the node's signed inventory."""
     browser.save_to(tmp_path)
     open_first(browser, address)
     begin(browser, "Download", "Save everything as a file?")
     browser.press("Save the file", "The file is saved")
-    assert "says that it has signed the file" in browser.text
+    assert "can check each record in the file" in browser.text
     held = parse_saved(browser.saved("records-*.json").read_bytes())
-    assert held.inventory is not None and held.inventory.count == len(held.records)
+    assert {record.kind for record in held.records.values()} >= {"enrolment", "family_key"}
 
 
 def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(

@@ -105,7 +105,7 @@ class Attempt:
     trust: str | Files | None
     """A ledger id, an invitation, or the user's own folder."""
     more: Sequence[Input] = ()
-    """A second file, or options."""
+    """Options, with their values."""
     expected: Verdict | None = None
     """None if any true answer will do."""
     says: str = ""

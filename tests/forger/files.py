@@ -9,16 +9,16 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from ledger import codec
 from ledger.governance.events import Governance
 from ledger.log.leaf import parse_leaf
-from ledger.proofs.inventory import sign_inventory
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records import credential
 from ledger.records.award_texts import award_texts
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
 from ledger.tlog import note
-from ledger.tlog.proof import TlogProof
+from ledger.tlog.proof import TlogProof, format_proof, parse_proof
 from tests.forger.attempt import FORGED
 from tests.support.memory_ledger import Files, Log, record, seed
 from tests.support.record_proofs import receipt
@@ -63,9 +63,16 @@ class Entered:
     def with_receipt(self, **changes: Any) -> Entered:
         return replace(self, receipt=replace(self.receipt, **changes))
 
-    def proof(self, *, for_family: bool = False) -> bytes:
+    def proof(self) -> bytes:
         hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(self.fact,)).hashes
-        return make_record_proof(self.receipt, self.fact, hashes, for_family=for_family)
+        return make_record_proof(self.receipt, self.fact, hashes)
+
+    def proof_with_owner(self) -> bytes:
+        """Return the proof with the whole owner part, as releases up to 0.5.0 could write it."""
+        proof = parse_proof(self.proof())
+        extra = codec.decode(proof.extra) | {"owner": self.fact.owner_part}
+        del extra["owner_hash"]
+        return format_proof(replace(proof, extra=codec.encode(extra)))
 
     def award(self, by: str = "system") -> bytes:
         roster = self.log.world.roster
@@ -92,10 +99,10 @@ class Entered:
         """Return each kind of file that can show the record."""
         return {
             "proof": self.proof(),
-            "family-proof": self.proof(for_family=True),
+            "proof-with-owner": self.proof_with_owner(),
             "wrapped-proof": as_json(credential.proof_document(self.proof())),
             "award": self.award(),
-            "extract": with_members(saved(self.log, [self]), inventory=[]),
+            "extract": saved([self]),
         }
 
 
@@ -119,22 +126,12 @@ def certify(log: Log, agencies: Collection[str] = (), **keys: str) -> None:
     }
 
 
-def saved(
-    log: Log, shown: Sequence[Entered], unopened: Sequence[Entered] = (), by: str = "system", **changes: Any
-) -> bytes:
-    """Return a family's file with only the hashes of ``unopened``. ``changes`` go into its inventory."""
-    terms = {
-        "ledger_id": log.world.ledger_id,
-        "agency": log.agency,
-        "head": (log.state.size, log.state.tree.root()),
-    }
-    hashes = [entered.fact.hash for entered in (*shown, *unopened)]
-    inventory = sign_inventory(log.key(by), hashes, request_id=bytes(32), **(terms | changes))
+def saved(shown: Sequence[Entered], unopened: Sequence[Entered] = ()) -> bytes:
+    """Return a family's file. It has the bare hashes of ``unopened``, as files up to 0.5.0 may."""
     bare_rows = sorted([entered.fact.hash.hex()] for entered in unopened)
     return as_json(
         {
             "records": [{"record": entered.fact.hash.hex(), **content_of(entered.fact)} for entered in shown],
-            "inventory": [inventory.raw.hex(), inventory.signature.hex()],
             "proofs": [*(entered.row() for entered in shown), *bare_rows],
         }
     )

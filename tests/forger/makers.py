@@ -74,22 +74,19 @@ def made_by(maker: str) -> Made:
 
 
 def _record_files(scene: Scene, title: str) -> Files:
-    """Return a child's files. In the later ones the mark was erased, and the attendance has expired."""
+    """Return a child's files. In the later one the mark was erased, and the attendance has expired."""
     log = scene.log
     won = scene.record(prize(title)).with_receipt(checkpoint=log.cosigned(ALL))
     others = [scene.record(fact) for fact in (record(subject_title=title), attendance(len(title)))]
     enrolment = scene.record(record("enrolment", class_level=len(title)))
     files = won.wrappings() | {
         "receipt": format_proof(won.receipt),
-        "saved": saved(log, [won, *others, enrolment]),
-        "saved-hashes": saved(log, [won], unopened=[*others, enrolment]),
+        "saved": saved([won, *others, enrolment]),
+        "saved-hashes": saved([won], unopened=[*others, enrolment]),
         "old-dossier": zipped(scene.publish()),
     }
     request = scene.record(erasure("subject_result"), by="system", days_later=2400)
-    return files | {
-        "saved-later": saved(log, [won, enrolment, request]),
-        "saved-later-hashes": saved(log, [won], unopened=[enrolment, request]),
-    }
+    return files | {"saved-later": saved([won, enrolment, request])}
 
 
 def _evidence_against(log: Log) -> bytes:

@@ -52,8 +52,6 @@ def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
             yield "prints no warning"
     elif FORGED in text and answer.exit_code == 0:
         yield "prints a false text"
-    if "PROVEN FALSE" in text and not attempt.truth.cheats:
-        yield "prints an accusation of an honest agency"
     for proven in answer.value.get("proven", ()):
         if proven["agency_title"] not in text:
             yield "does not print the issuer"
@@ -67,8 +65,7 @@ def _blamed(value: Mapping[str, Any]) -> set[str]:
     origins = [problem["log"] for problem in faults if problem["log"] and problem["code"] != "log.level"]
     if value.get("headline") == "proven":
         origins.append(value["origin"])
-    convicted = {"district"} if value.get("convicted") else set()  # it has all families
-    return convicted | {origin.split("/")[1] for origin in origins}
+    return {origin.split("/")[1] for origin in origins}
 
 
 def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
@@ -115,7 +112,7 @@ def _falsely_passed(value: Mapping[str, Any], attempt: Attempt) -> Iterator[str]
         yield "passes a false log"
     if "what" in value and attempt.target not in attempt.truth.documents:
         yield "passes a false roster or card"
-    if any(FORGED in _readable(file) for file in (attempt.target, *attempt.more) if isinstance(file, bytes)):
+    if isinstance(attempt.target, bytes) and FORGED in _readable(attempt.target):
         yield "passes a file with a false text"
 
 

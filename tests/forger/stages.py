@@ -35,7 +35,7 @@ from tests.support.ledger_files import ALL
 from tests.support.memory_ledger import DAY, Log, record
 
 _SINGLE = ("award", "wrapped-proof", "proof", "receipt", "extract", "roster", "card")
-_COMPARED = {"family-proof": "saved", "saved-hashes": "saved", "saved-later": "saved", "saved": "saved-later"}
+_OF_FAMILIES = ("proof-with-owner", "saved", "saved-hashes", "saved-later")
 _SOURCES = ("dossier", "folder", "website", "nodes")
 
 _UNGRANTED = ("system", "registrar", "root", "log", "witness", "nobody")
@@ -76,10 +76,8 @@ def honest() -> Attempts:
 
 def _honest_uses(source: str) -> Attempts:
     logs = f"true/{source}"
-    for kind in _SINGLE:
+    for kind in (*_SINGLE, *_OF_FAMILIES):
         yield _by_names(f"true/{kind}", logs, expected=VERIFIED)
-    for kind, other in _COMPARED.items():
-        yield _by_names(f"true/{kind}", logs, f"true/{other}", expected=VERIFIED)
     yield _by_names("true/evidence", logs, expected=PROVEN)
     yield _by_names("true/key", None, trust="nothing", expected=UNDAMAGED)
     yield _by_names(logs, None, expected=VERIFIED)
@@ -128,8 +126,6 @@ def slots() -> Attempts:
             yield from _in_each_place(name, trust)
         yield _by_names(name, f"{maker}/dossier", trust="id")
         yield from (_by_names(name, f"{maker}/{other}") for other in kinds)
-        for other in kinds if maker == "true" else ("award", "saved"):
-            yield _by_names(f"true/{other}", "true/dossier", name)
         if maker != "true":
             yield from (_by_names(f"true/{other}", name) for other in ("award", "saved"))
 

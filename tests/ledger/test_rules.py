@@ -17,7 +17,6 @@ ATTACKED_ELSEWHERE = {
     "record.root": "records against the signed root: the node's door",
     "scope.opening": "a scope against its commitment: the node's door",
     "record.proof": "a record shown alone: ledger.proofs.record_proof",
-    "record.hidden": "a node that hides a record: tests of node.records.family.inventories",
     "record.disputed": "a certified record whose key was stolen: the forger's stories",
 }
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""

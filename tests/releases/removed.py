@@ -48,12 +48,15 @@ DROPPED = (
     "portfolio --at",
     "portfolio --destroyed",
     "portfolio --shared",
+    "prove --for-family",
     "repair open",
     "repair plan",
     "roster finish",
     "roster sign",
 )
 """The commands and options that have no successor with the same arguments."""
+DROPPED_RULES = ("record.hidden",)
+"""The codes of problems that no verdict has any more."""
 
 
 def still_promised(names: str) -> set[str]:
@@ -65,4 +68,5 @@ def still_promised(names: str) -> set[str]:
         for old, new in renamed.items():
             names = re.sub(rf" {command} {old}(?=\s)", f" {command} {new}", names)
     dropped = tuple(f"command pledger {words} " for words in DROPPED)
+    dropped += tuple(f"rule {name} " for name in DROPPED_RULES)
     return {line for line in names.splitlines() if not f"{line} ".startswith(dropped)}

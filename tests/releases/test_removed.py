@@ -9,7 +9,7 @@ import pytest
 
 from pledger.base.keyfile import read_key_file
 from tests.releases.release import file_hashes
-from tests.releases.removed import DROPPED, OLD_COMMANDS, OLD_OPTIONS
+from tests.releases.removed import DROPPED, DROPPED_RULES, OLD_COMMANDS, OLD_OPTIONS
 from tests.support.agencies import REPOSITORY, Nodes
 from tests.support.new_users import NewUser
 from tests.support.operator_commands import say
@@ -24,7 +24,7 @@ REMOVED = [
 def test_the_changelog_names_each_removed_name() -> None:
     changelog = (REPOSITORY / "CHANGELOG.md").read_text("utf-8")
     sections = re.findall(r"(?s)### (?:Removed|What the next release will remove)(.*?)\n##", changelog)
-    for line in REMOVED:
+    for line in (*REMOVED, *DROPPED_RULES):
         name = line.split()[-1] if " --" in line else line
         assert f"{name}`" in "".join(sections), line
 

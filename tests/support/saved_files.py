@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import json
 
-from ledger.errors import VerificationError
-from ledger.proofs.inventory import Conviction
-from ledger.proofs.saved_file import SavedRecords, parse_saved
 from tests.simulator.rereading import Tree
 from tests.support.family_slips import in_json
-from tests.support.record_proofs import verify_saved
+from tests.support.record_proofs import verify_proof
 from tests.support.school import Parent, School
 
 
@@ -20,15 +17,9 @@ def save(parent: Parent) -> bytes:
     return json.dumps(in_json(answer)).encode()
 
 
-def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
-    """Return the convictions that the files prove, given the node's log; raise for any other problem."""
+def proven_in(school: School, file: bytes) -> set[bytes]:
+    """Verify a saved file against the node's log, and return the hashes of its proven records."""
     school.node.replicas.publish()
-    parsed = {
-        str(at): file if isinstance(file, SavedRecords) else parse_saved(file)
-        for at, file in enumerate(files)
-    }
-    source = Tree(school.node.replicas.published.read)
-    report = verify_saved(parsed, source, school.agency.world.ledger_id)
-    if report.problems and not report.convicted:
-        raise VerificationError("; ".join(map(str, report.problems)))
-    return list(report.convicted)
+    report = verify_proof(file, Tree(school.node.replicas.published.read), school.agency.world.ledger_id)
+    assert report.input_kind == "saved" and not report.problems, report.problems
+    return {proven.record.record_hash for proven in report.proven}

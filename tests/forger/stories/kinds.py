@@ -73,7 +73,7 @@ def a_family_rewrites_its_award() -> Attempts:
     won = scene.record()
     dossier = zipped(scene.publish())
     edited = won.award().replace(b"Bronze", FORGED.encode())
-    yield scene.attempt(with_members(edited, inventory=[], proofs=[won.row()]), dossier, FAILED)
+    yield scene.attempt(with_members(edited, proofs=[won.row()]), dossier, FAILED)
     yield scene.attempt(edited, dossier, FAILED)
     for signer in ("stranger", "registrar"):
         yield scene.attempt(won.award(by=signer), dossier, FAILED)

@@ -27,7 +27,6 @@ from tests.forger.files import (
     forge,
     govern,
     prize,
-    saved,
     with_signatures_of,
     zipped,
 )
@@ -226,6 +225,6 @@ def a_node_leaves_out_the_card_of_the_key_that_signed_a_file() -> Attempts:
     won = scene.record()
     card = govern(scene.log, scene.log.next_card(system_keys=(scene.log.key("system 2").public_key,)))
     hiding = liar(scene.world, branch_of(scene.log, without=[card]))
-    for file in (won.award(by="system 2"), saved(scene.log, [won], by="system 2")):
-        yield from scene.beside(file, hiding, scene.publish(), VERIFIED)
-        yield scene.attempt(file, [hiding], INCOMPLETE)
+    file = won.award(by="system 2")
+    yield from scene.beside(file, hiding, scene.publish(), VERIFIED)
+    yield scene.attempt(file, [hiding], INCOMPLETE)

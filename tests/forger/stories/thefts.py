@@ -62,7 +62,7 @@ def a_staff_key_is_stolen() -> Attempts:
     dossier = zipped(scene.publish())
     for target in (
         invented.award(),
-        saved(scene.log, [won, invented]),
+        saved([won, invented]),
         format_proof(invented.receipt),
         invented.entry_id,
     ):

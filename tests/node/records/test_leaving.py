@@ -12,7 +12,7 @@ from ledger.records.record import Record
 from tests.support.agencies import mark
 from tests.support.links import show
 from tests.support.memory_ledger import DAY, record
-from tests.support.saved_files import judge, save
+from tests.support.saved_files import proven_in, save
 from tests.support.school import Parent, School, Staff
 
 EXAM = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
@@ -116,15 +116,13 @@ def test_two_of_the_school_uncover_nothing_by_destroying_the_leaving(border: Bor
     assert border.shown(late) == []
 
 
-def test_saved_files_name_no_later_club_and_do_not_convict_the_node(border: Border) -> None:
-    """One file has a result that the other has only as a hash, as between files of 0.1.0 and of today."""
+@pytest.mark.parametrize("reason", ["entered_in_error", "misfiled"])
+def test_saved_files_name_no_later_club(border: Border, reason: str) -> None:
     win = border.win("After", 1)
     first = save(border.parent)
     border.leave(2)
-    withdrawal = border.enter(
-        "sport_award", "coach", issuer="club", supersedes=win.hash, reason_code="entered_in_error"
-    )
+    withdrawal = border.enter("sport_award", "coach", issuer="club", supersedes=win.hash, reason_code=reason)
     second = save(border.parent)
     assert win.owner_part.hex().encode() in first
     assert not any(hidden.owner_part.hex().encode() in second for hidden in (win, withdrawal))
-    assert judge(border.school, first, second) == []
+    assert proven_in(border.school, first) - proven_in(border.school, second) == {win.hash}

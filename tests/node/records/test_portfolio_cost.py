@@ -101,8 +101,8 @@ def test_a_consent_from_between_two_steps_stays_the_other_parents_secret(
         return finish(steps)
 
     seen = drive(ask_family("see", {"proofs": 1}, father.asker()), answer_slowly)
-    assert [len(row) for row in seen["proofs"]].count(1) == 1
-    assert not any(b"north" in row[1] for row in seen["proofs"] if len(row) > 1)
+    assert any(b"north" in shown for _, shown, _ in mother.ask("see", proofs=1)["proofs"])
+    assert seen["proofs"] and not any(b"north" in shown for _, shown, _ in seen["proofs"])
 
 
 def steps_with_marks(folder: Path, count: int, work_of: Callable[[Parent], Work], era: Era) -> Counter[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from cli.commands.auditor.export import _Sources
@@ -9,8 +11,6 @@ from ledger.errors import LedgerError, MissingData
 from ledger.forks.branches import START
 from ledger.governance.roster import LogEnd
 from ledger.log.state import head_of
-from ledger.proofs.claim import parse_claim
-from ledger.proofs.saved_file import SavedRecords
 from ledger.tlog.tiles import encode_bundle
 from ledger.verify.trust import trust_in
 from pledger.dossier.log_tail import TailReader
@@ -19,14 +19,13 @@ from tests.support.forked_logs import replace_root
 from tests.support.ledger_files import certified, ended_at, evidence_of, pinned, tree
 from tests.support.lying import TwoFacedServer, vote
 from tests.support.memory_ledger import Log, MemorySource, World, record
-from tests.support.record_proofs import RECORDS, shown, verify_saved
+from tests.support.record_proofs import RECORDS, shown, verify_proof
 
 
 def is_saved_file_verified(log: Log, index: int, source: MemorySource) -> bool:
-    saved = SavedRecords(
-        records={record().hash: record()}, claims={record().hash: parse_claim(shown(log, index))}
-    )
-    return verify_saved({"saved.json": saved}, source, log.world.ledger_id, None).verdict == "verified"
+    row = [record().owner_part.hex(), record().shown_part.hex(), shown(log, index).decode()]
+    saved = json.dumps({"proofs": [row]}).encode()
+    return verify_proof(saved, source, log.world.ledger_id, None).verdict == "verified"
 
 
 def test_a_server_without_any_key_cannot_slip_a_record_into_the_second_reading() -> None:

@@ -127,18 +127,12 @@ def test_an_award_that_nobody_has_cosigned_is_incomplete(auditor: Auditor) -> No
 
 
 def test_a_family_s_records_that_nobody_has_cosigned_are_incomplete(auditor: Auditor) -> None:
-    path = auditor.folder / "mark.tlog-proof"
+    path = auditor.folder / "records.json"
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=tuple(RECORDS)).hashes
-    path.write_bytes(make_record_proof(receipt(auditor.log, 2), RECORDS[0], hashes, for_family=True))
-    words = (
-        "verify",
-        path,
-        path,
-        "--log-keys",
-        auditor.folder / "tree",
-        "--ledger",
-        auditor.world.ledger_id.hex(),
-    )
+    proof = make_record_proof(receipt(auditor.log, 2), RECORDS[0], hashes)
+    row = [RECORDS[0].owner_part.hex(), RECORDS[0].shown_part.hex(), proof.decode()]
+    path.write_text(json.dumps({"proofs": [row]}))
+    words = ("verify", path, "--log-keys", auditor.folder / "tree", "--ledger", auditor.world.ledger_id.hex())
     assert ask(*words)["rests_on"] == "quorum"
     (auditor.folder / "tree/log/district/1/checkpoint.certified").unlink()
     assert ask(*words, code=3)["verdict"] == "incomplete"

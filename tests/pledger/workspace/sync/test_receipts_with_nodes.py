@@ -69,6 +69,11 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     clerk.enrol()
     assert words(clerk) == [False]
     at_rest(town.nodes)
+    record = next(record.hash.hex() for record in clerk.records() if record.kind == "enrolment")
+    early, late = town.folder / "early", town.folder / "late"
+    proof = clerk.ask("prove", record, "-o", early)
+    assert not proof["certified"]
+    assert not proof["signed"], "the proof is made from the workspace's receipt"
     said = clerk.type("append", *AWARD, "--pupil", "7a-01", "--offline")
     assert said.stderr == "" and words(clerk) == [False, False]
     assert clerk.ask("outbox", "send")["certified"] == [clerk.entries()[0].entry_id.hex()]
@@ -81,8 +86,6 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert shown["receipt"]["certified"] and sorted(shown["receipt"]["cosigned"]) == list(NAMES)
     assert "certified by a quorum, cosigned by " in clerk.type("show", first["entry_id"]).stdout
     assert "not certified yet" in clerk.type("show", second["entry_id"]).stdout
-    record, early, late = clerk.records()[-1].hash.hex(), town.folder / "early", town.folder / "late"
-    assert not clerk.ask("prove", record, "--for-family", "-o", early)["certified"]
     at_rest(town.nodes)
     assert clerk.ask("outbox", "send")["certified"] == [second["entry_id"]]
     assert words(clerk) == [True, True]
@@ -91,7 +94,7 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert waited["certified"] and waited["entry_id"] == first["entry_id"]
     result = clerk.type("prove", "--receipt", "ffffffff", "-o", clerk.home / "none", code=2)
     assert "starts with ffffffff" in result.stderr
-    assert clerk.ask("prove", record, "--for-family", "-o", late)["certified"]
+    assert clerk.ask("prove", record, "-o", late)["certified"]
     check_proofs(town, clerk, early, late)
 
 

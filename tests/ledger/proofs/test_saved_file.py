@@ -1,4 +1,4 @@
-"""Tests of `ledger.proofs.inventory`: the form of an inventory, and of a family's saved file."""
+"""Tests of `ledger.proofs.saved_file`: the form of a family's saved file."""
 
 from __future__ import annotations
 
@@ -6,13 +6,11 @@ import json
 
 import pytest
 
-from ledger import codec
 from ledger.errors import Malformed
-from ledger.proofs.saved_file import parse_inventory, parse_saved
-from tests.support.memory_ledger import World, record, seed
+from ledger.proofs.saved_file import parse_saved
+from tests.support.memory_ledger import World, record
 from tests.support.record_proofs import RECORDS, shown
 
-INVENTORY = [1, seed("ledger"), "district", seed("request"), 3, seed("log"), 1, seed("records")]
 MARK = record()
 READABLE = {"record": MARK.hash.hex(), "kind": MARK.kind, "period": MARK.period, "fields": MARK.fields}
 
@@ -22,20 +20,7 @@ def saved_with(readable: object) -> bytes:
     log = World().logs["district"]
     log.take(log.leaf(log.private(RECORDS)))
     row = [MARK.owner_part.hex(), MARK.shown_part.hex(), shown(log).decode()]
-    return json.dumps({"inventory": [], "proofs": [row], "records": [readable]}).encode()
-
-
-@pytest.mark.parametrize(
-    ("value", "problem"),
-    [
-        (INVENTORY[:-1], r"expected \[version, ledger"),
-        ([2, *INVENTORY[1:]], "version 2"),
-        ([*INVENTORY[:-1], bytes(31)], "must have 32 bytes each"),
-    ],
-)
-def test_an_inventory_of_another_form_is_refused(value: list[object], problem: str) -> None:
-    with pytest.raises(Malformed, match=problem):
-        parse_inventory(codec.encode(value), bytes(64))
+    return json.dumps({"proofs": [row], "records": [readable]}).encode()
 
 
 def test_a_better_mark_cannot_escape_the_comparison_by_leaving_out_its_hash() -> None:
