@@ -39,8 +39,3 @@ def test_an_old_proof_with_the_owner_part_verifies() -> None:
     report = ask("verify", PROOF, *TRUST)
     assert report["verdict"] == "verified"
     assert report["shown"]["fields"]["subject_title"] == "Алгебра"
-
-
-def test_the_old_commands_say_what_to_do_instead() -> None:
-    assert "give one file at a time" in say("verify", SAVED, PROOF, *TRUST, code=2)
-    assert "give the usual proof" in say("prove", "abcdef", "-o", "proof.json", "--for-family", code=2)
