@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 import openpyxl
 
 from pledger.i18n import Language, in_language
-from pledger.imports.downloaded import CHECKSUM, KIND, header_of, title_of_kind
+from pledger.imports.downloads import CHECKSUM, KIND, header_of, title_of_kind
 from pledger.spoken import texts
 
 
