@@ -282,14 +282,11 @@ class OfficeClient:
         """Fill in the form of a button, which has this text or value, and press it; return the next page.
 
         ``typed`` has values by the names of fields: a text, a list of them, or None for what is unticked.
-        Several ``files`` of one field have names such as "scan 1" and "scan 2".
         """
         typed, files = {**self._typed, **typed}, {**self._chosen, **(files or {})}
         self._typed, self._chosen = {}, {}
         form = self._form_of(button)
-        assert {*typed, *(name.partition(" ")[0] for name in files)} <= form.names, (
-            f"the form has {sorted(form.names)}"
-        )
+        assert {*typed, *files} <= form.names, f"the form has {sorted(form.names)}"
         _, name, value = next(known for known in form.buttons if button in (known[0], known[2]))
         fields = [field for field in form.fields if field[0] not in typed] + ([(name, value)] if name else [])
         for key, said in typed.items():
@@ -357,7 +354,7 @@ class OfficeClient:
         for name, value in fields:
             data.add_field(name, value)
         for name, (file, content) in files.items():
-            data.add_field(name.partition(" ")[0], io.BytesIO(content), filename=file)
+            data.add_field(name, io.BytesIO(content), filename=file)
         origin = "/".join(url.split("/")[:3])
         body = data if method == "POST" else None
         async with self._session.request(method, url, data=body, headers={"Origin": origin}) as answer:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from cli.commands.school.plans import SigningOptions
 from cli.terminal import output
 from cli.wording.answer import Part, Table
 from cli.wording.results import answer_of
@@ -29,20 +28,22 @@ def _table_of(differences: Sequence[Difference]) -> Table:
     return Table(columns=headings(["from", "pupil", "what"]), rows=rows)
 
 
-def correct_and_report(session: Session, differences: Sequence[Difference], options: SigningOptions) -> None:
+def correct_and_report(
+    session: Session, differences: Sequence[Difference], *, dry_run: bool, yes: bool, offline: bool
+) -> None:
     """Correct all differences after a confirmation, and end the command. No new record is signed."""
     count = len(differences)
     table = _table_of(differences)
     rest = say("--correct signs only corrections. For all other rows, type the command again without it.")
-    if options.dry_run or not differences:
+    if dry_run or not differences:
         shown: Part = (
             table if differences else say("The file has no rows that would correct an existing record.")
         )
         output.show({"differences": count, "recorded": 0}, shown, say("Nothing was signed."), rest)
         return
     question = say("Correct {count} record?", count, plural="Correct {count} records?")
-    if not (options.yes or output.ask_yes(question, table)):
+    if not (yes or output.ask_yes(question, table)):
         raise Undone("not confirmed: nothing was signed")
-    answer = answer_of(correct_differences(session, differences, offline=options.offline))
-    parts = (*([table] if options.yes else []), *answer.parts, rest)
+    answer = answer_of(correct_differences(session, differences, offline=offline))
+    parts = (*([table] if yes else []), *answer.parts, rest)
     output.show_answer(replace(answer, parts=parts), differences=count)

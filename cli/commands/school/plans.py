@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from cli.terminal import output
@@ -21,18 +20,6 @@ from pledger.workspace.recording.plan import ListPlan, Verdicts
 ROWS_SHOWN = 20
 """Most rows to show on the screen; ``--json`` contains all rows."""
 WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SigningOptions:
-    """The command-line options that control which rows of a file are signed, and how."""
-
-    skip_bad: bool
-    correct: bool
-    again: bool
-    dry_run: bool
-    yes: bool
-    offline: bool
 
 
 def verdicts_value(checked: Verdicts) -> dict[str, Any]:

@@ -14,21 +14,18 @@ from pledger.workspace.store.subjects import SchoolLists
 
 routes = Routes()
 CONFIRMED = "confirmed-subject"
-"""Name of the form field with the new subjects that the user has confirmed."""
+"""Name of the form field with the new subject that the user has confirmed."""
 
 
 def ask_about_subject(office: Office, request: PageRequest, action: str, field: str) -> Page | None:
-    """Return a page that asks whether a typed subject is really new; None if all are known or confirmed.
+    """Return a page that asks whether a typed subject is really new; None if it is known or confirmed.
 
-    The form field ``field`` has one subject per line. Each answer submits the form to ``action`` again.
+    The form field ``field`` has the subject. Each answer submits the form to ``action`` again.
     """
     lists = office.view().lists
-    lines = [*filter(None, map(clean, request.text(field).splitlines()))]
-    unconfirmed = (line for line in lines if line not in request.texts(CONFIRMED))
-    subject = next(filter(lists.is_new_subject, unconfirmed), "")
-    if not subject:
+    subject = clean(request.text(field))
+    if not subject or subject in request.texts(CONFIRMED) or not lists.is_new_subject(subject):
         return None
-    similar = similar_subject(subject, lists.subjects)
     return page(
         "new_subject.html",
         action=action,
@@ -41,9 +38,7 @@ def ask_about_subject(office: Office, request: PageRequest, action: str, field: 
         field=field,
         question=question_about(subject, lists.subjects),
         subject=subject,
-        similar=similar,
-        as_typed="\n".join(lines),
-        with_similar="\n".join(similar if line == subject else line for line in lines),
+        similar=similar_subject(subject, lists.subjects),
     )
 
 

@@ -85,7 +85,7 @@ class PageRequest:
 
     fields: Mapping[str, Sequence[str]] = field(default_factory=dict, repr=False)
     files: Mapping[str, Upload] = field(default_factory=dict)
-    """The uploads by field name. Additional files of the same field have a number after the name."""
+    """The uploads by field name."""
     page: str = "classes"
     """The path of the page with the form."""
     message: Message | None = None

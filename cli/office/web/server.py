@@ -390,6 +390,5 @@ async def _read_form(request: web.Request, bytes_max: int) -> PageRequest:
             digest.update(piece)
             data += piece if len(data) <= bytes_max else b""
         if file:
-            key = f"{name} {len(files)}" if name in files else name
-            files[key] = Upload(name=file, data=bytes(data), sha256=digest.digest())
+            files[name] = Upload(name=file, data=bytes(data), sha256=digest.digest())
     return PageRequest(fields=fields, files=files)

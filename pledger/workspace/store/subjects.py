@@ -81,17 +81,14 @@ class SchoolLists:
             yield FieldFinding(code="mark.unlisted", field="value", text=fields["value"], message=message)
 
 
-def rule_of_marks(kind: Kind, scale: str) -> Mapping[str, Any]:
-    """Return the JSON Schema for the marks of a scale; it is empty for the school's own scale."""
-    for condition in kind.schema["allOf"]:
-        if scale in condition["if"]["properties"].get("scale", {}).get("enum", ()):
-            return dict(condition["then"]["properties"]["value"])
-    return {}
-
-
 def marks_of(kind: Kind, scale: str, lists: SchoolLists) -> Sequence[str]:
     """Return the marks of a scale, the highest first; none if there are too many for a list."""
-    return lists.marks if scale == OWN_SCALE else tuple(reversed(rule_of_marks(kind, scale).get("enum", ())))
+    if scale == OWN_SCALE:
+        return lists.marks
+    for condition in kind.schema["allOf"]:
+        if scale in condition["if"]["properties"].get("scale", {}).get("enum", ()):
+            return tuple(reversed(condition["then"]["properties"]["value"].get("enum", ())))
+    return ()
 
 
 def read_lists(store: SealedStore) -> SchoolLists:

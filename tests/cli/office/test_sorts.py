@@ -45,7 +45,7 @@ EVERYDAY_PAGES = {
     "settings",
 }
 OF_SCHOOLS = re.compile(
-    r"\b(pupils?|class(es)?|marks?(?! a | one)|marksheets?|report cards?|quarter|term"
+    r"\b(pupils?|class(es)?|marks?(?! a | one)|report cards?|quarter|term"
     r"|учени[кц]\w*|класс\w*|отмет(ка|ки|ку|ок|кам|ками|ках)|табел\w+|четверт\w+)\b",
     re.IGNORECASE,
 )
@@ -81,7 +81,8 @@ def test_staff_are_offered_nothing_outside_their_rights(clerk: Clerk, role: str)
         routes = offered_routes(office)
         assert "pupils/{pupil}/years" in routes
         assert not routes & {"add", "year", "pupils/{pupil}/certificate", "pupils/{pupil}/paper"}
-        assert ("marksheets/{year}/{term}" in routes) == (role == "subject_teacher")
+        open_class(office)
+        assert ("Type marks" in office.buttons) == (role == "subject_teacher")
 
 
 @pytest.mark.slow
@@ -173,7 +174,7 @@ def test_a_kindergarten_stays_one_in_the_new_year_and_a_subject_makes_it_a_schoo
         office.get("subjects")
         office.press("Add the subject", subject="Music")
         office.get("classes")
-        assert "Marksheets for teachers" in office.page.links
+        assert "Add a pupil" in office.page.links
 
 
 @pytest.mark.slow

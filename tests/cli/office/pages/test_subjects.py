@@ -111,13 +111,6 @@ def test_each_form_asks_about_a_new_subject_and_offers_the_likely_one(
     office.press("Use “Falconry”")
     office.press("Sign")
     assert marks(clerk) == [("Falconry", "5")] * 2
-    office.get("classes")
-    office.follow("Marksheets for teachers")
-    office.press("Save the marksheets", scale="ru5", **{"new-subjects": "Sciense\r\nHeraldry"})
-    office.press("Use “Science”")
-    assert not office.saved
-    office.press("“Heraldry” is a new subject")
-    assert office.saved
     office.get("subjects")
     office.press("Add the subject", subject="Sciense")
     office.press("Use “Science”")
