@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 import openpyxl
 
 from pledger.i18n import Language, in_language
-from pledger.imports.downloads import CHECKSUM, KIND, header_of, title_of_kind
+from pledger.imports.downloads import KIND, header_of, title_of_kind
 from pledger.spoken import texts
 
 
@@ -23,7 +23,7 @@ def rows_of(data: bytes, language: Language = "en") -> list[dict[str, str]]:
 
 
 def _rows(lines: Iterable[Sequence[object]], language: Language) -> list[dict[str, str]]:
-    names = [*reversed(texts()["label"]), KIND, CHECKSUM]
+    names = [*reversed(texts()["label"]), KIND]
     fields = {in_language(header_of(name), language): name for name in names}
     kinds = {in_language(title_of_kind(kind), language): kind for kind in texts()["title"]}
     header, *body = [*lines] or [[]]

@@ -1,4 +1,4 @@
-"""Downloads have the workspace's live records, add nothing when imported, and are named at an erasure."""
+"""Downloads have the workspace's live records, cannot be imported, and are named at an erasure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 from pledger.i18n import Language
 from pledger.workspace.store.download_notes import read_downloads
 from tests.support.agencies import Nodes
-from tests.support.clerks import RESULTS, Clerk, colleague_of, live_records
+from tests.support.clerks import AS_MARKS, RESULTS, Clerk, colleague_of, live_records
 from tests.support.downloads import rows_of
 from tests.support.lying_node import lying_node
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -55,7 +55,8 @@ def test_a_download_brings_no_withdrawn_record_back(clerk: Clerk) -> None:
     assert clerk.ask("portfolio", "--class", "7А", "--only", "marks", "-o", path)["records"] == 2
     clerk.type("withdraw", live_records(clerk, "subject_result")[0].hash.hex(), "--reason", "court", "--yes")
     colleague = colleague_of(clerk)
-    assert "signed before: 2." in colleague.type("import", path, "--yes", "--offline").output
+    printed = colleague.type("import", path, *AS_MARKS, "--yes", "--offline", code=2).output
+    assert "was downloaded from pledger" in printed
     assert colleague.entries() == []
 
 
@@ -113,7 +114,7 @@ def test_an_erasure_names_a_saved_proof_and_a_download(clerk: Clerk) -> None:
 def test_a_download_has_words_that_any_language_reads_back(
     clerk: Clerk, language: Language, other: Language
 ) -> None:
-    """Without its checksums the file is read cell by cell, and the node must know each record."""
+    """Without the column of the kind, the file is read cell by cell, and the node must know each record."""
     failed = RESULTS.replace("Алгебра;ru5;5", "Музыка;pass_fail;fail")
     clerk.type("import", clerk.file("music.csv", failed), "--yes")
     path = clerk.folder / "7a.csv"
@@ -121,7 +122,6 @@ def test_a_download_has_words_that_any_language_reads_back(
     text = path.read_text("utf-8-sig")
     assert not {"q1", "ru5", "pass_fail", "fail", "term"} & set(re.findall('"([^"]*)"', text))
     signed = len(clerk.entries())
-    clerk.type("import", path, "--yes", "--lang", other)
-    path.write_text(re.sub(r'"c[0-9a-f]{10}-[0-9a-f]{10}"', '""', text), "utf-8")
+    path.write_text(re.sub(r'(?m)^((?:"[^"]*".){3})"[^"]*".', r"\1", text), "utf-8")
     assert clerk.ask("import", path, "--yes", "--lang", other)["node"]["recorded"] == 3
     assert len(clerk.entries()) == signed

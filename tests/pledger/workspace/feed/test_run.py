@@ -38,7 +38,16 @@ from pledger.workspace.sync.session import Session
 from tests.clock import python_path, set_age
 from tests.docs.guides import read_guide
 from tests.support.agencies import REPOSITORY, Nodes
-from tests.support.clerks import NOTICE_2026, Clerk, clerk_of, colleague_of, go_online, grant, live_records
+from tests.support.clerks import (
+    NOTICE_2026,
+    RESULTS,
+    Clerk,
+    clerk_of,
+    colleague_of,
+    go_online,
+    grant,
+    live_records,
+)
 from tests.support.family_slips import slips_of
 from tests.support.moved_clock import MovedClock
 from tests.support.office_client import unlocked_office
@@ -470,6 +479,18 @@ def test_a_feed_has_no_other_rights_and_signs_nothing_blindly(school: School, no
     for served in nodes.served:
         served.stop()
     school.feed.type("import", file, *words, code=5)
+    assert len(school.feed.records()) == 1
+
+
+def test_a_feed_refuses_a_download(school: School) -> None:
+    school.lines([mark("M-001")])
+    download = school.clerk.folder / "download.csv"
+    mapping = school.clerk.folder / "mapping.json"
+    school.clerk.type("import", school.clerk.file("marks.csv", RESULTS), "--save-reading", mapping, code=4)
+    school.clerk.type("portfolio", "M-001", "--only", "marks", "-o", download)
+    words = ("--reading", mapping, "--source", "moodle", "--unattended")
+    printed = school.feed.type("import", download, *words, code=6).output
+    assert "was downloaded from pledger" in printed and "--correct" in printed
     assert len(school.feed.records()) == 1
 
 

@@ -1,87 +1,76 @@
-"""A changed row of a download corrects its record if a person says so, and never adds a second record."""
+"""A download is refused. A list of its changed rows corrects their records, if a person says so."""
 
 from __future__ import annotations
 
-import re
+import csv
+import io
 from pathlib import Path
 
 import pytest
 
-from tests.support.clerks import Clerk, live_records
+from pledger.i18n import Language
+from tests.support.clerks import AS_MARKS, Clerk, live_records
+from tests.support.office_client import unlocked_office
+from tests.support.office_imports import choose
 
-pytestmark = pytest.mark.usefixtures("two_marks")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
 
-CHECKSUM = re.compile(r'"(c[0-9a-f]{10})-[0-9a-f]+"')
+REFUSAL = "was downloaded from pledger"
 
 
-def download(clerk: Clerk) -> list[str]:
-    """Return the header, the row with the mark 4, and the row with the mark 5."""
+def edited_download(clerk: Clerk, language: Language = "en") -> Path:
+    """Return a download of the marks 4 and 5, in which the 4 is changed to a 3."""
     path = clerk.folder / "7a.csv"
-    clerk.type("portfolio", "--class", "7а", "--only", "marks", "-o", path)
-    return path.read_text(encoding="utf-8-sig").splitlines()
+    clerk.type("portfolio", "--class", "7а", "--only", "marks", "-o", path, "--lang", language)
+    path.write_bytes(path.read_bytes().replace(b'"4"', b'"3"'))
+    return path
 
 
-def file_of(clerk: Clerk, *lines: str) -> Path:
-    return clerk.file("changed.csv", "\n".join(lines))
+def changed_rows(clerk: Clerk, language: Language = "en") -> Path:
+    """Follow the advice: keep the header and the changed row, without the column of the kind."""
+    lines = edited_download(clerk, language).read_text("utf-8-sig").splitlines()
+    header, changed, _ = csv.reader(lines, delimiter=";" if language == "ru" else ",")
+    text = io.StringIO()
+    csv.writer(text).writerows(row[:3] + row[4:] for row in (header, changed))
+    return clerk.file("changed.csv", text.getvalue())
 
 
-def codes(clerk: Clerk, path: Path) -> list[str]:
-    return [problem["code"] for problem in clerk.ask("import", path, "--yes", code=4)["left_out"]]
+def live(clerk: Clerk) -> list[str]:
+    return sorted(record.fields["value"] for record in live_records(clerk, "subject_result"))
 
 
-def live(clerk: Clerk) -> list[tuple[str, ...]]:
-    records = live_records(clerk, "subject_result")
-    return sorted(
-        tuple(record.fields[name] for name in ("value", "term", "subject_title")) for record in records
-    )
-
-
-@pytest.mark.slow
-def test_an_edited_row_corrects_its_record(clerk: Clerk) -> None:
-    header, four, five = download(clerk)
-    path = file_of(clerk, header, four.replace("quarter 1", "quarter 2"), five.replace("Алгебра", "История"))
+def test_no_option_imports_a_download(clerk: Clerk) -> None:
+    mapping = clerk.folder / "mapping.json"
+    clerk.type("import", changed_rows(clerk), "--correct", "--dry-run", "--save-reading", mapping)
     before = len(clerk.entries())
-    assert codes(clerk, path) == ["row.edited"] * 2
+    for options in ((), ("--correct",), ("--skip-bad", "--again"), AS_MARKS, ("--reading", str(mapping))):
+        printed = clerk.type("import", clerk.folder / "7a.csv", "--yes", *options, code=2).output
+        assert REFUSAL in printed and "pledger import FILE --correct" in " ".join(printed.split())
+    assert len(clerk.entries()) == before
+
+
+@pytest.mark.parametrize("language", ["en", "ru"])
+def test_a_list_of_the_changed_rows_corrects_their_records(clerk: Clerk, language: Language) -> None:
+    path = changed_rows(clerk, language)
     clerk.type("import", path, "--correct", "--dry-run")
     clerk.type("import", path, "--correct", answer="n\n", code=2)
-    assert (
-        "Recorded as Алгебра; the file has История"
-        in clerk.type("import", path, "--correct", answer="y\n").stderr
-    )
-    assert live(clerk) == [("4", "q2", "Алгебра"), ("5", "q1", "История")]
-    assert clerk.ask("import", path, "--yes")["already_recorded"] == 2
-    assert len(clerk.entries()) == before + 1
+    assert live(clerk) == ["4", "5"]
+    assert "Recorded as 4 (good)" in clerk.type("import", path, "--correct", answer="y\n").stderr
+    assert live(clerk) == ["3", "5"]
+    assert clerk.ask("import", path, "--correct", "--yes")["differences"] == 0
 
 
-@pytest.mark.slow
-def test_a_changed_value_is_corrected_too(clerk: Clerk) -> None:
-    header, four, five = download(clerk)
-    path = file_of(clerk, header, four.replace('"4"', '"3"'), five)
-    assert clerk.ask("import", path, "--correct", "--yes")["differences"] == 1
-    assert live(clerk) == [("3", "q1", "Алгебра"), ("5", "q1", "Алгебра")]
+def test_a_list_with_open_questions_is_not_said_to_have_no_corrections(clerk: Clerk) -> None:
+    path = clerk.file("changed.csv", "Pupil;Mark\nНебывалов Тихон;3\n")
+    assert "columns=exact" in clerk.type("import", path, "--correct", "--yes", "--skip-bad", code=4).output
+    assert live(clerk) == ["4", "5"]
 
 
-@pytest.mark.slow
-def test_a_copied_row_and_a_row_without_checksum_are_new_records(clerk: Clerk) -> None:
-    header, four, five = download(clerk)
-    copies = four.replace("quarter 1", "quarter 2"), CHECKSUM.sub("", five.replace("quarter 1", "quarter 2"))
-    assert clerk.ask("import", file_of(clerk, header, four, *copies), "--yes")["recorded"] == 2
-    assert codes(clerk, file_of(clerk, header, four.replace("quarter 1", "quarter 2"))) == ["row.origin"]
-    assert len(live(clerk)) == 4
-
-
-@pytest.mark.slow
-def test_a_row_of_unclear_origin_signs_nothing(clerk: Clerk) -> None:
-    """Two rows come from one record, and the third is from a download of version 0.1.0."""
-    header, four, five = download(clerk)
-    old = CHECKSUM.sub(r"\1", five)
-    assert clerk.ask("import", file_of(clerk, header, old))["is_unchanged_download"]
-    path = file_of(
-        clerk,
-        header,
-        four.replace("quarter 1", "quarter 2"),
-        four.replace("quarter 1", "quarter 3"),
-        old.replace("quarter 1", "quarter 2"),
-    )
-    assert codes(clerk, path) == ["row.origin"] * 3
-    assert clerk.ask("import", path, "--correct", "--yes")["recorded"] == 0
+def test_the_office_refuses_a_download_and_takes_its_changed_rows(clerk: Clerk) -> None:
+    path = changed_rows(clerk)
+    with unlocked_office(clerk.home) as office:
+        page = choose(office, "7a.csv", (clerk.folder / "7a.csv").read_bytes())
+        assert REFUSAL in page and "only the changed rows" in page
+        office.press("Read the file again", {"file": (path.name, path.read_bytes())})
+        assert "1 record has been corrected" in office.press("Correct this record")
+    assert live(clerk) == ["3", "5"]
