@@ -23,7 +23,6 @@ from ledger.origin import parse_origin
 from ledger.records.requests import Envelope
 from ledger.sentence import Sentence
 from node.api import routes
-from node.directory.banned_keys import is_banned
 from node.directory.config import Config
 from node.directory.rosters import has_version, load_rosters
 from node.own_log.keyring import Keyring
@@ -222,7 +221,6 @@ def _open_router(
         leaves=leaves,
         logs=logs,
         sequencer=lambda: sequencer,
-        is_banned=partial(is_banned, config.directory),
     )
     access = RecordAccess(
         database=database,
@@ -234,7 +232,6 @@ def _open_router(
         losses=Losses(database, keys),
         random=os.urandom,
         has_left=lambda: False,  # otherwise there is no permit
-        proposals_max=node.proposals_max,
     )
     return _Router(
         ledger_id=rosters[0].hash,

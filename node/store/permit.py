@@ -30,8 +30,6 @@ class NodeState(ListForm, frozen=True, kw_only=True):
     branches: int
     """Shows a new era also if it replaces a void era of the same name."""
     rosters: int
-    proposals_max: int
-    """The only setting that shows in an answer."""
 
 
 class Permit(ListForm, frozen=True):
