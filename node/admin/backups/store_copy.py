@@ -101,7 +101,9 @@ def copy_rows(old: Database, new: Database, step: Progress) -> int:
     copied = 0
     old_tables = old.tables()
     for table in new.tables():
-        columns = old_tables[table]  # a database that is not upgraded yet may have fewer
+        if table not in old_tables:  # a database that is not upgraded yet may have fewer tables and columns
+            continue
+        columns = old_tables[table]
         if new.row(f"SELECT 1 FROM {table} LIMIT 1") is not None:
             raise Conflict(
                 "{path}: this database already contains a node's data: give an empty database", new.path

@@ -117,6 +117,7 @@ def examine_directory(directory: Path, passphrase: str | None, now_s: int) -> Ex
     stored = _stored_findings(config, passphrase, now_s)
     status = None
     warnings = [*file_checks.root_key_warnings(config, directory, directory / "keys"), *library_warnings()]
+    warnings += config.warnings
     url = command_url(config)
     try:
         status = _fetch_status(url)

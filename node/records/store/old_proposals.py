@@ -1,0 +1,68 @@
+"""Destroys the families' proposals in a database of release 0.5.0, the last release that took them.
+
+The migration drops their tables. SQL cannot erase a data key, so the migration first lists the keys in
+``proposal_key``. The rows stay there until the operator has been told, because any command may be the first
+to open the database, and only ``node run`` has a log.
+"""
+
+from __future__ import annotations
+
+import logging
+
+from node.records.store.datakeys import KeyAbsence
+from node.records.store.stores import Stores
+from node.store.database import Database, Schema
+from pledger.base import jsonlog
+
+SCHEMA = Schema(
+    part="proposals",
+    steps=(
+        (
+            "CREATE TABLE proposal (id BLOB PRIMARY KEY, owner BLOB NOT NULL, sent INTEGER NOT NULL, "
+            "checked INTEGER NOT NULL, data_key INTEGER, sealed BLOB) WITHOUT ROWID",
+            "CREATE INDEX proposal_by_owner ON proposal (owner)",
+            "CREATE INDEX proposal_by_day ON proposal (sent)",
+            "CREATE INDEX proposal_by_check ON proposal (checked) WHERE sealed IS NOT NULL",
+            "CREATE TABLE proposal_content (id BLOB NOT NULL PRIMARY KEY, school BLOB NOT NULL, "
+            "data_key INTEGER NOT NULL, sealed BLOB NOT NULL)",
+            "CREATE INDEX proposal_content_by_school ON proposal_content (school, id)",
+            "CREATE TABLE proposal_total (id INTEGER PRIMARY KEY CHECK (id = 1), waiting INTEGER NOT NULL)",
+            "CREATE TABLE desk (school BLOB PRIMARY KEY, data_key INTEGER NOT NULL, sealed BLOB NOT NULL) "
+            "WITHOUT ROWID",
+            "CREATE TABLE muted_slip (owner BLOB PRIMARY KEY, school BLOB NOT NULL, "
+            "data_key INTEGER NOT NULL, sealed BLOB NOT NULL) WITHOUT ROWID",
+            "CREATE INDEX muted_slip_by_school ON muted_slip (school)",
+        ),
+        (
+            "CREATE TABLE proposal_key (number INTEGER PRIMARY KEY, was_waiting INTEGER NOT NULL)",
+            "INSERT INTO proposal_key (number, was_waiting) SELECT data_key, 1 FROM proposal_content "
+            "UNION ALL SELECT data_key, 0 FROM proposal WHERE data_key IS NOT NULL "
+            "UNION ALL SELECT data_key, 0 FROM desk UNION ALL SELECT data_key, 0 FROM muted_slip",
+            "DROP TABLE proposal",
+            "DROP TABLE proposal_content",
+            "DROP TABLE proposal_total",
+            "DROP TABLE desk",
+            "DROP TABLE muted_slip",
+        ),
+    ),
+    writers_only=(1,),
+)
+
+
+def erase_keys(stores: Stores) -> None:
+    """Erase the proposals' data keys through the erasure journal, so that no older copy opens either."""
+    listed = stores.database.column("SELECT number FROM proposal_key")
+    if left := [number for number in listed if stores.data_keys.key(number) is not KeyAbsence.ERASED]:
+        stores.erasures.add((), left)
+        stores.finish_erasures()
+
+
+def tell_operator(database: Database) -> None:
+    """Log how many proposals were waiting, and delete the list of keys. Call this after `erase_keys`."""
+    were_waiting = database.column("SELECT was_waiting FROM proposal_key")
+    if count := sum(were_waiting):
+        detail = "families can no longer propose achievements: they bring the diploma to the school office"
+        jsonlog.event("proposals.destroyed", level=logging.WARNING, count=count, detail=detail)
+    if were_waiting:
+        with database.transaction():
+            database.write("DELETE FROM proposal_key")
