@@ -27,7 +27,8 @@ from tests.browser.family_steps import (
 )
 from tests.browser.stub_node import FAMILY_PATH
 from tests.support.agencies import Nodes, found_agencies
-from tests.support.clerks import clerk_of
+from tests.support.clerks import Clerk, clerk_of
+from tests.support.family_slips import slips_of
 from tests.support.operator_commands import ask, back_up, founded
 from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest
@@ -170,3 +171,15 @@ def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str)
     browser.press("Back", HOME)
     begin(browser, "Share", "Who may see records?")
     assert "Shared with" in browser.text and number not in browser.text
+
+
+@pytest.mark.parametrize("is_former", [False, True])
+def test_the_page_says_where_to_bring_a_diploma_but_names_no_former_school(
+    browser: Browser, clerk: Clerk, is_former: bool
+) -> None:
+    """If the child has fled, the school knows of no leaving. A diploma could name her new town."""
+    slip = slips_of(clerk, "7a-01")[0].open()
+    browser.open(f"{slip.url}/family#{slip.seed.hex()}{'~0f' if is_former else ''}")
+    type_digits(browser, slip.digits)
+    browser.wait_text("Who keeps these records")
+    assert ("Take the diploma to the office of" in browser.text) != is_former

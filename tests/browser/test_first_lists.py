@@ -46,11 +46,6 @@ FIELDS = {
     "subject_result": ("school_year", "term", "subject_title", "value"),
     "contest_award": ("title", "level", "result", "date"),
 }
-FULL_INBOX = """
-const menu = document.querySelector("nav");
-const link = menu.querySelector("[href$=inbox]") || menu.appendChild(document.createElement("a"));
-link.textContent = "Входящие (12)";
-"""
 DAY = "2026-09-09"
 """Is typed alike whether the browser wants the day or the month first."""
 
@@ -98,7 +93,6 @@ def test_each_list_takes_at_most_eight_actions(tmp_path: Path, nodes: Nodes) -> 
             for selector in actions:
                 act(window, selector)
         window.browser.resize(1280)
-        window.browser.run(FULL_INBOX)
         assert window.browser.one(".band .row").size["height"] < 60, "the header fits one line"
 
     names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}

@@ -8,6 +8,8 @@ FORM_FIELD = "field-"
 TIHON = "Небывалов Тихон Тридевятович"
 ALENA = "Сказкина Алёна Баюновна"
 AWARD = {"title": "VSOSH", "level": "school", "result": "Gold", "date": "2026-10-12"}
+PHOTO = b"\xff\xd8\xff a diploma with a name on it"
+"""Begins as a JPEG does."""
 
 
 def open_pupil(office: OfficeClient, name: str) -> str:
@@ -53,6 +55,14 @@ def award(office: OfficeClient, name: str = TIHON, **other: str) -> str:
     """Record an award of a pupil."""
     new_record(office, name, "contest_award")
     fill_in(office, AWARD | other)
+    return office.press("Sign")
+
+
+def award_with_photo(office: OfficeClient, name: str) -> str:
+    """Record an award of a pupil, and attach `PHOTO`."""
+    new_record(office, name, "contest_award")
+    typed = {f"{FORM_FIELD}{field}": text for field, text in AWARD.items()}
+    office.press("Check it", {f"{FORM_FIELD}evidence_hash": ("diploma.jpg", PHOTO)}, **typed)
     return office.press("Sign")
 
 

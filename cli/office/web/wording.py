@@ -82,12 +82,6 @@ _KINDERGARTEN = {
     "do not show the records to anyone outside the school": Sentence(
         "do not show the records to anyone outside the kindergarten"
     ),
-    "The achievement is from before the pupil came to this school": Sentence(
-        "The achievement is from before the child came to this kindergarten"
-    ),
-    "The school does not record such achievements": Sentence(
-        "The kindergarten does not record such achievements"
-    ),
 }
 WORDING: Mapping[Sort, Mapping[str, Sentence]] = {
     "school": {},

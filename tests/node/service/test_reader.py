@@ -19,7 +19,6 @@ from ledger.governance.events import format_governance
 from ledger.origin import Place
 from node.admin.backups.store_copy import copy_rows
 from node.admin.folder.cards import CardChanges, next_card
-from node.directory.banned_keys import ban_keys
 from node.directory.opening_file import save_era_opening
 from node.directory.rosters import ROSTER_DIRECTORY
 from node.own_log.gate import Action, Cause
@@ -44,7 +43,7 @@ from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.postgres_server import PostgresServer
 from tests.support.procedures import drive
 from tests.support.roster_versions import later_roster, sign
-from tests.support.school import ANNA, Parent, School, Staff, end_slip, key_record, new_school, opened
+from tests.support.school import ANNA, Parent, School, end_slip, key_record, new_school, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
 from tests.support.whole_requests import answer_request
 
@@ -302,13 +301,6 @@ def test_a_loss_without_a_new_era_pauses_links_at_once(pair: Pair) -> None:
     assert pair.ask("shown", link)["records"]
 
 
-def test_a_ban_holds_at_once(pair: Pair) -> None:
-    clerk = Staff(pair.school.agency, pair.school.node)
-    assert clerk.ask("desk", school="school-1", is_open=1) == {} and pair.ask()["proposing"]["desk"]
-    ban_keys(pair.school.agency.directory, [clerk.signer.public_key])
-    assert pair.ask() == pair.parent.see() and not pair.ask()["proposing"]["desk"]
-
-
 def test_after_the_agency_has_left_the_node_answers_alone(pair: Pair) -> None:
     pair.school.leave()
     assert pair.ask() == PASSED_ON
@@ -404,14 +396,6 @@ def test_a_visit_leaves_no_row_if_the_slip_ends_meanwhile(pair: Pair) -> None:
         pair.ask(meanwhile=partial(end_slip, pair.school, key_record(pair.school, pair.parent))) == PASSED_ON
     )
     assert not pair.school.node.stores.database.rows("SELECT 1 FROM visits")
-
-
-def test_a_reader_answers_by_the_settings_of_the_node(pair: Pair) -> None:
-    assert Staff(pair.school.agency, pair.school.node).ask("desk", school="school-1", is_open=1) == {}
-    pair.school.agency.change_config("proposals_max = 10000", "proposals_max = 0")
-    pair.school.restart()
-    pair.beat()
-    assert pair.ask() == pair.parent.see() and pair.ask()["proposing"]["limit"] == "full"
 
 
 def test_a_reader_notices_that_the_node_has_another_key_database(

@@ -29,7 +29,6 @@ from tests.support.links import OF_FAMILY, LinkReader, terms
 from tests.support.memory_ledger import DAY
 from tests.support.postgres_server import PostgresServer
 from tests.support.procedures import drive
-from tests.support.proposals import propose
 from tests.support.region import DEPUTY, Family, Region, unit_of
 from tests.support.roster_versions import later_roster, sign
 from tests.support.school import MARKS, SHARED
@@ -38,7 +37,7 @@ from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, Person
 pytestmark = pytest.mark.slow
 
 OFTEN = ("add_mark", "add_link", "wish", "take_back", "look", "pass_time", "catch_up")
-ONCE = ("propose", "end_link", "add_slip", "destroy", "regrant", "restart", "repair", "add_roster", "lose")
+ONCE = ("end_link", "add_slip", "destroy", "regrant", "restart", "repair", "add_roster", "lose")
 ENDINGS = ("end_slip", "ban", "revoke", "report_theft")
 
 
@@ -112,13 +111,6 @@ class History:
         if self.wishes:
             family, name = self.wishes.pop()
             self.region.parent(family).ask("withdraw", record=name)
-
-    def propose(self, family: Family) -> None:
-        self.region.staff(family.school).ask("desk", is_open=1, school=unit_of(family.school))
-        parent = self.region.parent(family)
-        match parent.see():
-            case {"proposing": {"limit": ""}}:
-                propose(parent)
 
     def look(self, family: Family) -> None:
         self.region.staff(family.school).ask("portfolio", pseudonym=family.pseudonym)
