@@ -57,6 +57,8 @@ DROPPED = (
 """The commands and options that have no successor with the same arguments."""
 DROPPED_RULES = ("record.hidden",)
 """The codes of problems that no verdict has any more."""
+DROPPED_KEYS = {"json node doctor --status --dir district: proposals"}
+"""The keys of ``--json`` that are gone, as lines of a release's public names."""
 
 
 def still_promised(names: str) -> set[str]:
@@ -69,4 +71,4 @@ def still_promised(names: str) -> set[str]:
             names = re.sub(rf" {command} {old}(?=\s)", f" {command} {new}", names)
     dropped = tuple(f"command pledger {words} " for words in DROPPED)
     dropped += tuple(f"rule {name} " for name in DROPPED_RULES)
-    return {line for line in names.splitlines() if not f"{line} ".startswith(dropped)}
+    return {line for line in names.splitlines() if not f"{line} ".startswith(dropped)} - DROPPED_KEYS
