@@ -73,6 +73,7 @@ SCHEMA = Schema(
         ),
         ("CREATE TABLE invalid_entry (entry_id BLOB PRIMARY KEY) WITHOUT ROWID",),
     ),
+    writers_only=(3,),
 )
 
 
