@@ -7,11 +7,11 @@ only what nobody else shows.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ledger.excerpt.form import Question, root_sizes, sizes_by_era
+from ledger.excerpt.form import root_sizes, sizes_by_era
 from ledger.excerpt.fragment import merged
 from ledger.excerpt.view import Informant, LogView, joined_view
 from ledger.origin import Head
@@ -29,8 +29,6 @@ class Answers:
     """Why a whole log has given no view."""
     warnings: Sequence[str] = ()
     """The warnings about a whole log."""
-    ask: Callable[[Question], LogView] | None = None
-    """Answers a further question from a whole log."""
     silent: Sequence[str] = ()
     """Why each node that was asked in vain has given no view."""
 

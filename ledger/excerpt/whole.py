@@ -63,7 +63,7 @@ def read_whole(
         views = list(map(ask, questions))
     except (Malformed, MissingData, Refused, VerificationError) as error:
         return Answers(ledger=ledger, problems=problems or [file_problem("log.missing", str(error))])
-    return Answers(ledger=ledger, views=views, warnings=own.warnings(), ask=ask)
+    return Answers(ledger=ledger, views=views, warnings=own.warnings())
 
 
 @dataclass(frozen=True, slots=True)

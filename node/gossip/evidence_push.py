@@ -32,17 +32,14 @@ ANSWER_S = 10.0
 
 
 def post_evidence(piece: bytes) -> Procedure[None]:
-    """Send a piece of evidence to a node. A node of 0.1.0 answers 404, and learns of the fork from others."""
-    response = yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=TEXT)
-    if response.status != 404:
-        check_answer(response)
+    """Send a piece of evidence to a node."""
+    check_answer((yield Request(method="POST", path=EVIDENCE_PATH, body=piece, media_type=TEXT)))
 
 
 def post_part(part: bytes) -> Procedure[bool]:
-    """Send a part of a branch; return whether the node wants the next. Nodes up to 0.2.0 lack the route."""
+    """Send a part of a branch; return whether the node wants the next."""
     response = yield Request(method="POST", path=BRANCH_PATH, body=part, media_type=TEXT)
-    if response.status not in (404, 405):
-        check_answer(response)
+    check_answer(response)
     return response.body == MORE
 
 

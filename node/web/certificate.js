@@ -122,7 +122,6 @@ function countsOfMarks(years) {
   return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count}), ". "), counted);
 }
 
-// Nodes up to release 0.4.0 send no day.
 function enrolledText({enrolled_on}) {
   return enrolled_on && t("from {day}", {day: dayText(enrolled_on, "short")});
 }

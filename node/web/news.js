@@ -46,7 +46,7 @@ function notices(slip) {
   ];
 }
 
-// Says why a node may have lost data. Releases up to 0.4.0 give no reason.
+// Says why a node may have lost data. A loss that was stored before release 0.5.0 has no reason.
 function causeText({on, reason}) {
   const text = has(CAUSES, reason) ? CAUSES[reason] : n("The school's computer was restored or repaired on {day}.");
   return translated(text, {day: dayText(on)});
@@ -103,8 +103,7 @@ function news(open) {
   return section("", open.map(newsOf), "news");
 }
 
-// Returns what has come since the slip's last visit before today. A node of 0.1.0 does not say `was_seen`: there, what
-// was recorded on the day of that visit is new once more.
+// Returns what has come since the slip's last visit before today.
 function newsOf(slip) {
   const {visits, today, records, looks, key} = slip.seen;
   const lastVisit = visits.filter((hour) => dayOf(hour) < today).pop();

@@ -131,8 +131,10 @@ class TailReader:
         """
         self.ledger.check_agency(agency)
         choose = partial(_last_indexes, last=last, since=since)
-        view = self._ask(Question(agency=agency)) if self.holder else None
-        tail = self._read_whole(agency, choose) if view is None else self._read_excerpts(view, choose)
+        if self.holder:
+            tail = self._read_excerpts(self._ask(Question(agency=agency)), choose)
+        else:
+            tail = self._read_whole(agency, choose)
         if not tail.size:
             raise MissingData("a vote has ended the log of {agency} before its first entry", agency)
         return tail
@@ -146,14 +148,12 @@ class TailReader:
         self._audit = None
         self._progress = quiet
 
-    def _ask(self, bare: Question) -> LogView | None:
-        """Return what the node proves; None if it is too old to cut excerpts."""
+    def _ask(self, bare: Question) -> LogView:
+        """Return what the node proves."""
         source = self.ledger.source
         assert isinstance(source, HttpSource)
         question = bare.from_reader(self.ledger.trusted.version, self._cards)
         excerpt = source.client.run(fetch_excerpt(question))
-        if excerpt is None:
-            return None
         if not excerpt.branches:
             raise MissingData(_ABSENT, bare.agency)
         informant = Informant(source.client.base_url)
@@ -177,7 +177,7 @@ class TailReader:
         before = None
         while batch := tuple(islice(places, WANTED_MAX)):
             later = self._ask(Question(agency=origin.agency, places=batch, sizes=(end.size,)))
-            if not (later and later.has_state(end.size, end.root) and later.leaves.keys() >= set(batch)):
+            if not (later.has_state(end.size, end.root) and later.leaves.keys() >= set(batch)):
                 raise MissingData("the node's answers about {origin} do not fit together: try again", origin)
             for place in batch:
                 leaf = later.leaves[place].leaf

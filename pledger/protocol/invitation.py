@@ -60,8 +60,7 @@ class Invitation:
     roster_hash: bytes
     """Hash of the roster version that was the newest when the invitation was made."""
     unit: str = ""
-    """Code of the school or issuer whose staff are invited. Release 0.1.0 cannot read an invitation that has
-    this code."""
+    """Code of the school or issuer whose staff are invited."""
     is_issuer: bool = False
 
     def __str__(self) -> str:

@@ -4,7 +4,7 @@ A node names itself in each answer::
 
     Pledger-Agency: <agency> <ledger id, hex>
 
-Release 0.2.0 names itself only in its status, and a plain web server with a copy of the files not at all. The
+A standby names itself only in its status, and a plain web server with a copy of the files not at all. The
 name is not signed. It exposes a wrongly forwarded port, but not a liar who controls the address.
 """
 
@@ -105,7 +105,7 @@ class NameCheck:
 
 
 def fetch_name() -> Procedure[NodeName | None]:
-    """Ask a node of any release for its name; return None if the server gives none."""
+    """Ask a node or a standby for its name; return None if the server gives none."""
     try:
         response = yield Request(method="GET", path="/v1/status", media_type=JSON)
         status = parse_json(response.body, "/v1/status")

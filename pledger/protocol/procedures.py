@@ -63,8 +63,8 @@ def fetch_branches(origin: Origin) -> Procedure[list[str]]:
     return [name.hex() for name in parse_names(response.body, BRANCHES_LISTED_MAX)]
 
 
-def fetch_excerpt(question: Question) -> Procedure[Excerpt | None]:
-    """Return a node's excerpt, unchecked; None from a node of release 0.4.0 or earlier."""
+def fetch_excerpt(question: Question) -> Procedure[Excerpt]:
+    """Return a node's excerpt, unchecked."""
     response = yield Request(
         method="POST",
         path=EXCERPT_PATH,
@@ -72,8 +72,6 @@ def fetch_excerpt(question: Question) -> Procedure[Excerpt | None]:
         media_type=MSGPACK,
         answer_bytes_max=codec.BYTES_MAX,
     )
-    if response.status in (404, 405):
-        return None
     check_answer(response)
     return parse_excerpt(response.body)
 
@@ -148,7 +146,7 @@ def fetch_cards() -> Procedure[tuple[bytes, bool]]:
 
 
 def post_card(card_entries: bytes) -> Procedure[None]:
-    """Send a node the card with an agency's new address. A node of release 0.1.0 answers 404."""
+    """Send a node the card with an agency's new address."""
     check_answer((yield Request(method="POST", path=CARD_PATH, body=card_entries, media_type=TEXT)))
 
 
@@ -173,7 +171,7 @@ class Member:
 
 
 def fetch_members() -> Procedure[tuple[Member, ...]]:
-    """Fetch a node's word on who answers it, and who has cosigned. Nodes up to 0.4.0 answer 404."""
+    """Fetch a node's word on who answers it, and who has cosigned."""
     network = yield from fetch_json("/v1/network")
     return typed(tuple[Member, ...], network.get("agencies"), "/v1/network")
 

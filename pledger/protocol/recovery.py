@@ -77,7 +77,7 @@ class RecordOrigin(MapForm, frozen=True):
 
 
 def ask_latest(school: str, asker: Asker) -> Procedure[list[LatestEntry]]:
-    """Fetch the last entry of each key that ever had rights at a school. A node of release 0.1.0 refuses."""
+    """Fetch the last entry of each key that ever had rights at a school."""
     answer = yield from ask_staff("latest", {"school": school}, asker)
     return codec.typed(Latest, answer, "latest").entries
 

@@ -415,7 +415,7 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
     assert f"Registered by {TITLES['sport']}" in phone.text and "Ministry" not in phone.text
     fields = {"subject_title": "Swimming", "term": "t1", "result_type": "term", "value": "9", "scale": "gcse"}
     mark = {"kind": "subject_result", "period": "2025/2026", "fields": fields, "is_certified": 1}
-    year = {"period": "2025/2026", "held": 1, "level": 1, "has_gaps": 0}
+    year = {"period": "2025/2026", "held": 1, "has_gaps": 0}
     lies |= {"records": [mark], "years": [year]}
     assert verdict(phone, address) == ("green", confirmed_by("council", "sport"))
     for lie in (

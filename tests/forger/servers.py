@@ -30,7 +30,7 @@ from ledger.tlog.merkle import prove_consistency, prove_inclusion, root_at
 from ledger.verify.ledger import certify_alone, open_agencies
 from ledger.verify.log import LogVerifier
 from ledger.verify.rosters import read_rosters
-from pledger.protocol.messages import MSGPACK, ProblemDocument, format_problem
+from pledger.protocol.messages import MSGPACK
 from pledger.protocol.node_name import NAME_HEADER, NodeName
 from tests.support.forked_logs import MemoryBranch
 from tests.support.memory_ledger import Files, Log, MemorySource, World
@@ -53,8 +53,6 @@ class Node:
     files: Files
     lie: bytes | None = None
     """What it sends in place of each excerpt."""
-    is_old: bool = False
-    """Whether it lacks the route for excerpts, as releases up to 0.4.0 do."""
 
     @cached_property
     def ledger_id(self) -> bytes:
@@ -152,13 +150,7 @@ class _Exchange(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         assert isinstance(self.server.played, Node)
         question = parse_question(self.rfile.read(int(self.headers["Content-Length"])))
-        if self.server.played.is_old:
-            refusal = format_problem(
-                ProblemDocument(status=404, code="node.not_found", detail="no such route")
-            )
-            self._send(refusal.body, refusal.content_type, refusal.status)
-        else:
-            self._send(self.server.played.excerpt(question), MSGPACK)
+        self._send(self.server.played.excerpt(question), MSGPACK)
 
     def _send(self, body: bytes | None, media_type: str, status: int = 200) -> None:
         self.send_response_only(404 if body is None else status)

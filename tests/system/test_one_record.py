@@ -84,15 +84,6 @@ def test_the_issuer_replaces_a_stopped_node_and_two_stopped_nodes_are_named(outs
         assert f"{outsider.nodes[name].url} gave no usable answer" in said
 
 
-def test_of_nodes_without_the_route_only_the_chosen_one_is_read_whole(
-    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("node.service.service.excerpt_routes", lambda _: {})
-    outsider = Outsider(tmp_path, nodes)
-    assert informants(outsider.verify(outsider.proof)) == {"district"}
-    assert set(outsider.asked("/log/")) == {"district"}
-
-
 def test_a_whole_id_is_verified_and_reaches_no_address_and_no_log(
     outsider: Outsider, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -87,8 +87,7 @@ def invite(school: str | None, issuer: str | None, url: str | None, directory: P
     The invitation is not secret and grants no rights. Still, send it through a channel that the recipient
     trusts, because all later verification relies on it.
 
-    With --school or --issuer the invitation names that school, so its staff need not type its code. Release
-    0.1.0 cannot read such an invitation.
+    With --school or --issuer the invitation names that school, so its staff need not type its code.
     """
     config = load_config(directory)
     if url is not None and not is_url(url):

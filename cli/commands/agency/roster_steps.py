@@ -248,7 +248,7 @@ def _member_value(config: Config) -> dict[str, Any]:
 
 
 def _confirm_vote(*content: Part, yes: bool) -> None:
-    """Show what a vote is for, and ask a person at a terminal. Scripts of 0.1.0 sign without ``--yes``."""
+    """Show what a vote is for, and ask a person at a terminal. Scripts sign without ``--yes``."""
     if yes or not output.is_attended():
         output.remark_parts(*content)
     else:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from http import HTTPStatus
 from typing import Any
 
 from cli.terminal import output
@@ -15,7 +14,6 @@ from ledger.origin import parse_origin
 from ledger.sentence import restore_sentence
 from pledger.client.http_client import HttpClient
 from pledger.i18n import say, translated
-from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.procedures import Member, fetch_members
 
 AGENCIES_SHOWN = 8
@@ -76,7 +74,7 @@ class _Lagging:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeStatus:
-    """The members of ``/v1/status`` that are shown. A standby and release 0.2.0 send only some of them."""
+    """The members of ``/v1/status`` that are shown. A standby sends only some of them."""
 
     ledger_id: str
     agency: str
@@ -104,9 +102,7 @@ def with_network(status: NodeStatus, client: HttpClient) -> NodeStatus:
     try:
         return replace(status, members=client.run(fetch_members()))
     except LedgerError as error:
-        is_old = isinstance(error, ProblemAnswer) and error.problem.status == HTTPStatus.NOT_FOUND
-        problem = say("this node's release shows that only on its page") if is_old else output.text_of(error)
-        return replace(status, network_problem=problem)
+        return replace(status, network_problem=output.text_of(error))
 
 
 def node_section(url: str, status: NodeStatus) -> Section:

@@ -69,12 +69,12 @@ def known_forks(url: str | None, directory: Path) -> list[ForkReport]:
 def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
     """Yield a report for each forked log in a running node's status. The evidence is not checked yet."""
     logs = client.run(fetch_json("/v1/status")).get("logs", ())
-    certified = {parse_origin(log["origin"]): log["certified_size"] for log in logs}
+    origins = [parse_origin(log["origin"]) for log in logs]
     for log in logs:
         fork = log.get("fork")
         if fork:
             origin = parse_origin(log["origin"])
-            later = [held for held in certified if held.agency == origin.agency and held.era > origin.era]
+            later = [held for held in origins if held.agency == origin.agency and held.era > origin.era]
             yield ForkReport(
                 origin=origin,
                 evidence=client.run(fetch_pieces(origin, "evidence")),
@@ -83,7 +83,7 @@ def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
                 contested_from=fork["contested_from"],
                 newest=max(later, key=lambda held: held.era, default=origin),
                 is_proven=fork["is_proven"],
-                is_open=fork.get("is_open", not any(certified[held] for held in later)),  # new after 0.2.0
+                is_open=fork["is_open"],
             )
 
 

@@ -230,12 +230,12 @@ def _is_better_known(shown: HealthFinding, stored: Sequence[HealthFinding]) -> b
 def _copy_findings(config: Config, url: str, status: Mapping[str, Any]) -> list[HealthFinding]:
     """Return a finding if ``status`` comes from another copy of this node.
 
-    A node of 0.1.0 does not record which process runs on the folder, so it cannot be distinguished from a
-    copy. Nor can a node whose data folder was replaced, because that record was in the folder.
+    A node whose data folder was replaced cannot be distinguished from a copy, because the record of its
+    process was in that folder.
     """
     if (status.get("condition") or {}).get("replaced"):
         return []
-    if "quorum" in status and is_copy(status, config.agency, running_process(config.data) or ""):
+    if is_copy(status, config.agency, running_process(config.data) or ""):
         return [HealthFinding("copy", url)]
     return []
 

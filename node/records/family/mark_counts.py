@@ -23,12 +23,10 @@ def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record], erased:
     """Describe a school year for the reader of a link. ``marks`` are all marks that the school holds.
 
     ``held`` is their number in this year. ``has_gaps`` is 1 if the family forbade or erased marks of this
-    year, so that the school may have given more than it holds. ``level`` is for pages up to release 0.4.0.
+    year, so that the school may have given more than it holds.
     """
-    levels = set(levels_of(portfolio, marks).get(year, {}).values())
     return {
         "period": year,
-        "level": levels.pop() if len(levels) == 1 else 0,
         "held": sum(mark.period == year for mark in marks),
         "has_gaps": int(has_gaps(portfolio, year, erased)),
     }

@@ -68,12 +68,7 @@ def _lacks_latest(session: Session, *, of_all_keys: bool) -> bool:
 
     Colleagues do not send entries that this key may not read, so those count only if ``of_all_keys`` is set.
     """
-    try:
-        latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)
-    except ProblemAnswer as answer:
-        if answer.is_unknown_action:
-            return False
-        raise
+    latest = session.ask(partial(ask_latest, session.workspace.settings.unit), LOOK_TIMEOUT_S)
     return any(
         not (session.outbox.has(entry.entry_id) or session.shared.has(entry.entry_id))
         for entry in latest

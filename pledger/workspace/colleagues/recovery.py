@@ -104,18 +104,16 @@ def recover_records(session: Session) -> LedgerError | None:
     except (Unreachable, ProblemAnswer, Malformed, VerificationError) as caught:
         error = caught
     fetched.store()
-    is_too_old = isinstance(error, ProblemAnswer) and error.is_unknown_action
     missing = MISSING.read(session.store)
     missing = replace(
         missing,
         queued=missing.queued.difference(fetched.hidden, fetched.failed),
         failed=missing.failed.difference(fetched.hidden) | fetched.failed,
         hidden={pupil: names for pupil, names in {**missing.hidden, **fetched.hidden}.items() if names},
-        is_node_too_old=is_too_old,
     )
     MISSING.refresh(session.store, missing)
     _report(fetched, missing, error)
-    return None if is_too_old else error
+    return error
 
 
 def _queue_shown_again(session: Session) -> None:
@@ -184,7 +182,5 @@ def _report(fetched: _Round, missing: MissingRecords, error: LedgerError | None)
     if fetched.failed:
         pupils = [session.register.with_pupil(pseudonym) for pseudonym in sorted(fetched.failed)]
         session.screen.tell(news_about("recovery.unproven", pupils))
-    if missing.is_node_too_old:
-        session.screen.tell(News(code="recovery.old_node", count=len(missing.waiting)))
-    elif error is not None and not session.cancel.is_cancelled:
+    if error is not None and not session.cancel.is_cancelled:
         session.screen.tell(News(code="recovery.stopped", count=len(missing.waiting), detail=str(error)))

@@ -85,7 +85,7 @@ class SharedRecord:
     period: str
     fields: dict[str, str | int]
     by: Organisation | None = None
-    """The school or club that made the record. A node of 0.1.0 does not say."""
+    """The school or club that made the record, if the node knows it."""
 
     @property
     def author(self) -> str:

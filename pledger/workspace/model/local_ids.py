@@ -1,8 +1,8 @@
 """Makes up local ids: for children in a list without ids, and for a line whose id another pupil has.
 
 A school may use any text as an id, also a text that looks made up. So only `Pupil.id_holder` and
-`Pupil.is_former` say what has happened to a line. Releases up to 0.3.0 lack both fields and read the
-suffixes `` (DAY)`` and ``-2`` instead, which therefore keep their form.
+`Pupil.is_former` say what has happened to a line. Lines that releases up to 0.3.0 have stored lack both
+fields, and have only the suffixes `` (DAY)`` and ``-2``.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from operator import attrgetter
 
 from ledger.entry import RECORDS_MAX
 from ledger.records.record import Record
-from ledger.schema.record_types import RecordSchema, is_achievement
+from ledger.schema.record_types import RecordSchema
 from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD, Draft, LazyRecords, make_records
 from pledger.errors import CellProblem, ExistingRecord, ListRefused, Undone
@@ -35,11 +35,6 @@ from pledger.workspace.store.excused_marks import NO_MARKS, set_no_marks
 from pledger.workspace.store.history import live_in
 from pledger.workspace.store.register import NOBODY, PupilNames, Register, changes_of
 from pledger.workspace.sync.session import Session
-
-_OLD_NODE = Sentence(
-    "the server's software is too old to accept an achievement from before the enrolment: ask the agency's "
-    "operator to upgrade it"
-)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,8 +97,6 @@ class Verdicts:
         else:
             problem = draft.problem(verdict.rule or "", verdict.text or "", verdict.field)
         if verdict.rule == "record.date" and (enrolment := self._later_enrolment(draft)):
-            if is_achievement(draft.fields):
-                return replace(problem, text=_OLD_NODE)
             return replace(problem, enrolment=enrolment)
         if verdict.existing is None:
             return problem

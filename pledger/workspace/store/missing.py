@@ -30,7 +30,6 @@ class MissingRecords:
     because each attempt appears in the family's access log."""
     hidden: Mapping[bytes, frozenset[bytes]] = field(default_factory=dict)
     """For each pupil, the records that the node left out because a parent had asked to erase them."""
-    is_node_too_old: bool = False
 
     @property
     def waiting(self) -> frozenset[bytes]:

@@ -12,7 +12,6 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from http import HTTPStatus
 from pathlib import Path
 from typing import Literal
 
@@ -117,9 +116,9 @@ def _proven_status(key: bytes, node: CheckedNode) -> Procedure[KeyStatus | None]
     try:
         receipt = yield from fetch_key_receipt(key)
     except ProblemAnswer as answer:
-        if answer.problem.status != HTTPStatus.NOT_FOUND:
+        if answer.problem.code != "node.entry":
             raise
-        return "unknown" if answer.problem.code == "node.entry" else None  # release 0.1.0 lacks the route
+        return "unknown"
     agency = node.target.agency
     leaf = parse_leaf(parse_proof(receipt).extra or b"")
     yield from prove_place(receipt, leaf.header.entry_id, agency, node.cards)

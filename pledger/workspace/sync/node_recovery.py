@@ -117,12 +117,7 @@ def kept_requests(store: SealedStore) -> list[list[StaffRequest]]:
 
 def ask_losses(asker: Asker) -> Procedure[LossReport]:
     """Ask the node for the report on lost data and on pending work at the asker's school."""
-    try:
-        answer = yield from ask_staff("losses", {"with_reason": 1}, asker)
-    except ProblemAnswer as refusal:
-        if refusal.problem.code != "record.request":
-            raise
-        answer = yield from ask_staff("losses", {}, asker)  # nodes up to release 0.4.0 take no argument
+    answer = yield from ask_staff("losses", {"with_reason": 1}, asker)
     return codec.typed(LossReport, answer, "losses")
 
 

@@ -7,7 +7,6 @@ from dataclasses import replace
 from msgspec.structs import replace as with_fields
 
 from ledger.governance.events import Revoke
-from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of, open_era
 from ledger.origin import Place
 from tests.forger.attempt import DISPUTED, FORKED, INCOMPLETE, ONE_NODE, VERIFIED, Attempts
@@ -16,7 +15,7 @@ from tests.forger.scene import Scene
 from tests.forger.servers import Node, branch_of, liar
 from tests.support.forked_logs import cut, dishonest, nothing, reopened
 from tests.support.ledger_files import ALL, tree
-from tests.support.memory_ledger import HOUR, record
+from tests.support.memory_ledger import record
 
 
 def a_node_with_a_newer_card_hides_a_theft() -> Attempts:
@@ -96,19 +95,6 @@ def a_node_revives_a_rejected_entry_under_a_smaller_roster() -> Attempts:
     hiding = liar(scene.world, branch_of(losing, without=[invented.receipt.index - 1]))
     scene.truth.cheats.add("district")
     yield from scene.beside(invented.proof(), hiding, scene.publish(second), None)
-
-
-def a_node_poses_as_an_older_release() -> Attempts:
-    """Its whole log is damaged, or has an invalid leaf under the key of a closed era."""
-    scene = Scene()
-    fake = cut(scene.log)
-    second = reopened([scene.log])
-    won = scene.record(log=second)
-    fake.append(fake.leaf(parse_leaf(second.leaves[-1]).entry, hour=HOUR - 1))
-    files = scene.publish(second)
-    yield scene.attempt(won.proof(), [Node(files, is_old=True)], VERIFIED, says=ONE_NODE)
-    for served in (tree(fake), files | {"log/district/2/checkpoint": b"junk"}):
-        yield scene.attempt(won.proof(), [Node(served, is_old=True), Node(files)], VERIFIED, says=ONE_NODE)
 
 
 def the_first_node_serves_junk_as_a_later_roster() -> Attempts:

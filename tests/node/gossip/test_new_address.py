@@ -83,7 +83,7 @@ def test_an_offered_card_adds_an_address_only_if_it_is_signed_and_the_newest(net
 
 
 @pytest.mark.slow
-def test_the_doctor_names_a_peer_of_an_older_release_and_the_line_that_helps(net: Net) -> None:
+def test_the_doctor_names_a_peer_that_does_not_take_the_card_and_the_line_that_helps(net: Net) -> None:
     carry = net.carry
 
     async def without_route(sender: str, name: str | None, request: Request) -> Response:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -13,8 +12,6 @@ from ledger.governance.events import Revoke, card_in
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.origin import Place
-from node.api.routes import nothing_at
-from node.gossip.evidence_push import BRANCH_PATH
 from node.gossip.folders import run_on_files
 from node.gossip.fork_pulls import ForkPulls
 from node.reconcile import repair
@@ -86,16 +83,6 @@ def test_a_node_that_nobody_reaches_pushes_its_branch(
     own = head_of(net.peers[OWNER].node.own.sequencer.state)
     net.wait_for(lambda: net.peers["sport"].node.stores.histories.branches(OWNER).holding(own), 120)
     assert branches_at(net, "sport") == 2
-
-
-@pytest.mark.parametrize("status", [404, 405])
-def test_an_old_node_is_offered_the_branch_once(net: Net, status: int) -> None:
-    fork_by_restoring(net)
-    refusal = replace(nothing_at(BRANCH_PATH), status=status)
-    net.lies["sport"] = lambda request, honest: refusal if request.path == BRANCH_PATH else honest
-    net.blocked.clear()
-    net.wait(120)
-    assert net.peers[OWNER].asked.count(("sport", BRANCH_PATH)) == 1
 
 
 def test_only_the_owners_node_pushes_and_only_signed_leaves_of_a_proven_fork(net: Net) -> None:

@@ -27,7 +27,7 @@ def test_an_invitation_survives_a_mail_program() -> None:
 def test_an_invitation_can_name_the_school(unit: str, is_issuer: bool) -> None:
     named = replace(INVITATION, unit=unit, is_issuer=is_issuer)
     assert parse_invitation(str(named)) == named
-    assert len(str(INVITATION).partition("#")[2]) == 106, "release 0.1.0 reads only this form"
+    assert len(str(INVITATION).partition("#")[2]) == 106
 
 
 @pytest.mark.parametrize("unit", ["", "school-7"])

@@ -150,14 +150,9 @@ def test_a_schools_list_replays_the_log_once_and_decrypts_no_other_school(
     assert applying.call_count == len({call.args[2:] for call in applying.call_args_list})
 
 
-@pytest.mark.parametrize("has_route", [True, False], ids=["new node", "node of 0.1.0"])
 @pytest.mark.slow
-def test_join_finds_a_grant_and_a_revocation(
-    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, has_route: bool
-) -> None:
+def test_join_finds_a_grant_and_a_revocation(tmp_path: Path, nodes: Nodes) -> None:
     agency, home = served(tmp_path, nodes), tmp_path / "head"
-    if not has_route:
-        monkeypatch.setattr(routes, "_key_response", lambda *_: routes.nothing_at("/v1/keys"))
     assert not join(agency, home)["is_admitted"]
     own = admitted(agency, home)
     assert join(agency, home)["is_admitted"]

@@ -68,10 +68,10 @@ def dossier(ledger: Repaired, tmp_path: Path) -> Path:
     return path
 
 
-@pytest.fixture(params=["dossier", "node", "old node", "website"])
+@pytest.fixture(params=["dossier", "node", "website"])
 def source(request: pytest.FixtureRequest, ledger: Repaired, server: Server, dossier: Path) -> str:
     kind = request.param
-    server.play(Website(ledger.files) if kind == "website" else Node(ledger.files, is_old=kind == "old node"))
+    server.play(Website(ledger.files) if kind == "website" else Node(ledger.files))
     return str(dossier) if kind == "dossier" else server.url
 
 

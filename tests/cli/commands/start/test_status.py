@@ -214,7 +214,7 @@ def test_clerk_and_operator_see_who_answers_and_who_has_cosigned(
     assert "waiting for the cosignatures of centre." in clerk.say("verify", entry["records"][0], code=3)
 
 
-def test_nothing_is_guessed_if_an_older_node_lacks_the_route(
+def test_nothing_is_guessed_if_the_node_does_not_show_its_network(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(operations, "NETWORK", replace(operations.NETWORK, path="/v1/unused"))
@@ -225,7 +225,7 @@ def test_nothing_is_guessed_if_an_older_node_lacks_the_route(
     at_rest(nodes)
     rows = status(user)["agency"]["agencies"]
     assert [(row["answers"], row["cosigned_by"]) for row in rows] == [(None, None)] * 3
-    assert "shows that only on its page" in user.say("status")
+    assert "Cannot show who answers and who has cosigned" in user.say("status")
 
 
 def test_89_agencies_fit_on_a_screen_with_the_silent_ones_first(capsys: pytest.CaptureFixture[str]) -> None:

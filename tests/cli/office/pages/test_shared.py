@@ -95,10 +95,10 @@ def test_sending_reminds_of_notes_once_the_sharing_has_ended(tmp_path: Path, nod
     assert "is damaged" in sport.type("outbox", "send").stderr
 
 
-def test_an_answer_of_the_first_release_is_read_and_a_false_one_is_refused() -> None:
+def test_an_answer_without_an_organisation_is_read_and_a_false_one_is_refused() -> None:
     award = {"kind": "contest_award", "period": "2026/2027", "fields": {"date": "2026-10-01"}}
-    old: dict[str, Any] = {"purpose": "admission", "until": "2027-01-01", "records": [award]}
-    assert parse_shared(old).records[0].by is None
+    answer: dict[str, Any] = {"purpose": "admission", "until": "2027-01-01", "records": [award]}
+    assert parse_shared(answer).records[0].by is None
     for false in ({"until": "soon"}, {"records": [1]}, {"records": [award | {"fields": {"date": "0"}}]}):
         with pytest.raises(Malformed):
-            parse_shared(old | false)
+            parse_shared(answer | false)

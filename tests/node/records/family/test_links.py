@@ -166,13 +166,13 @@ def test_a_year_has_only_the_level_of_its_own_enrolment(
     period = "2022/2023" if day == "2022-09-01" else "2021/2022"
     old = record("subject_result", period="2021/2022", **{**ANNA[2].fields, "school_year": "2021/2022"})
     school.enter(record("enrolment", period=period, date=day, class_level=6), old, number=4)
-    assert [year["level"] for year in show(school, parent, old).field("years")] == [level]
+    assert show(school, parent, old).field("levels") == {old.period: {old.fields["term"]: level}}
 
 
 def test_the_marks_of_a_year_are_counted_at_each_opening(school: School, parent: Parent) -> None:
     """A mark that is left out, added later or disputed counts, also if the link shows no mark any more."""
     link = show(school, parent)
-    year = {"period": ANNA[2].period, "level": 7, "has_gaps": 0}
+    year = {"period": ANNA[2].period, "has_gaps": 0}
     assert link.field("years") == [year | {"held": 1}]
     school.enter(mark("anna", "physics", number=4), number=4)
     assert link.marks() == ["5"] and link.field("years") == [year | {"held": 2}]

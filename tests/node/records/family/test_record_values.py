@@ -32,7 +32,7 @@ def test_alike_records_are_merged_only_on_request_and_lose_nothing(school: Schoo
     assert "record" in parent.ask("dispute", record=marks[20].hash, reason="wrong_fact")
     long, short = parent.see()["records"], parent.ask("see", short=1)["records"]
     assert list(lengthened(short)) == long
-    assert not any("more" in value for value in long), "a page of 0.1.0 would show too few records"
+    assert not any("more" in value for value in long)
     assert len(codec.encode(short)) * 2 < len(codec.encode(long))
 
 

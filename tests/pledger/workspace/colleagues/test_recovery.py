@@ -16,7 +16,6 @@ from ledger.entry import sign_public
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.log.leaf import make_leaf
 from ledger.records.record import Record, parse_record
-from node.records import actions
 from node.records.access.recovery import Recovery
 from pledger.protocol.messages import ProblemAnswer
 from pledger.protocol.recovery import ask_copies, ask_latest, ask_origin
@@ -348,15 +347,3 @@ def test_a_lying_node_plants_no_record(clerk: Clerk) -> None:
         assert "could not prove" in office.get("classes")
         assert "could not prove" not in office.press("Try again")
     assert shown_at(new) == shown_at(clerk)
-
-
-def test_with_a_node_of_the_first_release_the_office_says_that_records_are_missing(clerk: Clerk) -> None:
-    with pytest.MonkeyPatch.context() as patch:
-        for name in ACTIONS:
-            patch.delitem(actions.ACTIONS, name)  # type: ignore[arg-type]
-        new = new_key(clerk)
-        missing = fetch(new)
-        assert missing.is_node_too_old and len(missing.waiting) == 3
-        with unlocked_office(new.home) as office:
-            assert "too old" in office.get("classes")
-    assert fetch(new) == MissingRecords() and shown_at(new) == shown_at(clerk)

@@ -3,17 +3,10 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Any
 
 import pytest
 
-from cli.office.pages.pupils import enrolments_to_correct
-from cli.office.web import state
-from cli.office.web.jobs import Work
-from cli.office.web.sender import OutboxSender
 from cli.terminal.options import now
-from ledger.records import portfolio
-from pledger.protocol.procedures import fetch_json
 from pledger.workspace.pupils.misdated import misdated_enrolments
 from pledger.workspace.recording.corrections import DEFAULT_REASON, Corrector, record_corrections
 from tests.support.agencies import Nodes, wait_for
@@ -106,23 +99,3 @@ def test_a_first_day_in_august_is_corrected_in_september(
     )
     assert not misdated(clerk, date(2027, 8, 31))
     assert misdated(clerk, date(2027, 9, 1)) == {"p9": "2027-09-01"}
-
-
-@pytest.mark.usefixtures("since_2024")
-def test_beside_an_older_node_the_office_waits_for_the_upgrade(clerk: Clerk) -> None:
-    def old_status(path: str) -> Any:
-        status = yield from fetch_json(path)
-        return {key: value for key, value in status.items() if key != "early_achievements"}
-
-    office = state.Office(clerk.home, now, lambda: None)
-    office.signer = clerk.signer
-    with pytest.MonkeyPatch.context() as old_node:
-        old_node.setattr(state, "fetch_json", old_status)
-        old_node.setattr(portfolio, "is_achievement", lambda _: False)
-        OutboxSender(office)._send(clerk.signer, Work(number=0, title=""))
-        assert not enrolments_to_correct(office)
-        award = ("append", "contest_award", "title=Chess", "date=2024-05-20", "--pupil", "7a-01")
-        refusal = clerk.type(*award, code=4).output
-        assert "operator to upgrade" in refusal and "FIRST_DAY" not in refusal
-    OutboxSender(office)._send(clerk.signer, Work(number=0, title=""))
-    assert len(enrolments_to_correct(office)) == 3

@@ -108,7 +108,7 @@ def test_colleagues_get_each_change_of_a_number_and_clubs_get_none(clerk: Clerk,
         assert colleague.register().pupils["7a-01"].second_number == number
 
 
-def test_neither_the_first_release_nor_a_teacher_changes_a_number(clerk: Clerk) -> None:
+def test_neither_an_earlier_line_nor_a_teacher_changes_a_number(clerk: Clerk) -> None:
     set_number(clerk, "004101")
     line = clerk.register().pupils["7a-01"]
     old = replace(line, name="Былинина Алёна", second_number="", number_version=0)

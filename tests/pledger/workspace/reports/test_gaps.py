@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from node.records import actions
 from pledger.protocol.signed_request import ErasedGroup, ask_erased
 from pledger.workspace.reports.gaps import MARKS, Reason, find_gaps
 from pledger.workspace.reports.view import WorkspaceView
@@ -120,16 +119,6 @@ def test_the_reason_outlasts_the_destruction_and_stays_at_the_school(
     grant(clerk.agency, "stranger", unit="school-2")
     stranger = clerk_of(clerk.agency, clerk.home.with_name("stranger"), "stranger", unit="school-2")
     assert erased_for(stranger, clerk) == []
-
-
-def test_a_node_of_the_first_release_still_lets_the_clerk_see_the_request(
-    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.delitem(actions.ACTIONS, "erased")
-    erase_sport(clerk)
-    meet(clerk)
-    assert why_empty(clerk, SPORT) == [Reason.FAMILY_REQUEST]
-    assert not WorkspaceView(clerk.workspace, clerk.store).news_failed_ms
 
 
 def test_the_nodes_unproven_word_is_not_called_a_familys_request(clerk: Clerk) -> None:
