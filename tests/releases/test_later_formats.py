@@ -47,7 +47,9 @@ def test_the_wrapping_keys(tmp_path: Path) -> None:
 
 def test_both_backups(tmp_path: Path) -> None:
     of_node, of_workspace = tmp_path / "node", tmp_path / "workspace"
-    for path, backup in zip((of_node, of_workspace), sorted((FIRST / "backups").iterdir()), strict=True):
+    for path, backup in zip(
+        (of_node, of_workspace), sorted((RELEASES[-1].folder / "backups").iterdir()), strict=True
+    ):
         path.write_bytes(backup.read_bytes().replace(b"/v1\n", b"/v99\n", 1))
     with pytest.raises(LaterVersion, match=UPGRADE):
         backup_file.sizes_in(of_node, WrappingKeys(tmp_path / "data.key", bytes(32), os.urandom))

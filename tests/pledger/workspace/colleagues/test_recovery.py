@@ -28,6 +28,7 @@ from pledger.workspace.colleagues.file import ColleagueFile, seal_colleague_file
 from pledger.workspace.colleagues.reading_rights import reading_rights
 from pledger.workspace.families.slips import without_slip
 from pledger.workspace.reports.view import WorkspaceView
+from pledger.workspace.store.encrypted import SealedValue
 from pledger.workspace.store.missing import MISSING, MissingRecords
 from pledger.workspace.sync.school_name import refresh_registration
 from tests.support.agencies import Nodes, wait_for
@@ -347,3 +348,9 @@ def test_a_lying_node_plants_no_record(clerk: Clerk) -> None:
         assert "could not prove" in office.get("classes")
         assert "could not prove" not in office.press("Try again")
     assert shown_at(new) == shown_at(clerk)
+
+
+def test_the_missing_records_that_release_0_5_0_has_stored_are_read(clerk: Clerk) -> None:
+    stored = {"queued": [b"pupil"], "is_node_too_old": True}
+    SealedValue(MISSING.name, dict).write(clerk.store, stored)
+    assert MISSING.read(clerk.store) == MissingRecords(queued=frozenset({b"pupil"}))
