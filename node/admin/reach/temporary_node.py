@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from queue import SimpleQueue
 from threading import Thread
 
@@ -48,7 +48,7 @@ def temporary_node(config: Config, passphrase: str) -> Iterator[tuple[Node, str]
     try:
         yield nodes[-1], url
     finally:
-        if thread.is_alive():
+        with suppress(RuntimeError):  # a node that has failed has closed its loop
             stops[-1]()
         thread.join()
         if failures:
