@@ -1,4 +1,4 @@
-"""Fetches the forks of a log from another node, or from the files of a dossier, in the same steps.
+"""Fetches the forks of a log from another node.
 
 If no stored branch contains a checkpoint, this module first finds where they diverge, which takes a
 tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unexplained
@@ -8,21 +8,19 @@ evidence is false, the error counts against the node that sent the piece.
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
-from ledger.crypto import VerifyMany
 from ledger.errors import LedgerError, MissingData, Refused, StoreError, VerificationError
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.leaf import check_version, parse_leaf
 from ledger.log.state import ChainState, reconcile_of
 from ledger.origin import Origin
 from node.replicas.forks import BranchClaim, ForkPoint
-from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull, pull_certified
+from node.replicas.replica import Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
 from node.turns import RunInDbThread
@@ -43,25 +41,22 @@ PARTS_MAX = 1024
 
 Result = TypeVar("Result")
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
-"""Function that runs a client procedure against the other node, or against the files."""
+"""Function that runs a client procedure against the other node."""
 
 
 class ForkPulls:
     """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
 
-    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread, source: str = "") -> None:
-        """Fetch for ``replicas`` from the node of the agency ``source``, or without it from a folder."""
+    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread, source: str) -> None:
+        """Fetch for ``replicas`` from the node of the agency ``source``."""
         self._replicas = replicas
         self._run_in_db_thread = run_in_db_thread
         self._source = source
 
-    async def begin_era(
-        self, ask: Ask, origin: Origin, names: Mapping[Origin, Sequence[str]] | None = None
-    ) -> Replica | None:
+    async def begin_era(self, ask: Ask, origin: Origin) -> Replica | None:
         """Fetch the first leaf of an era that this node lacks; return an empty copy, or None without a leaf.
 
-        If the era continues a side branch that is missing here, fetch that branch first. ``names`` has a
-        folder's side branches.
+        If the era continues a side branch that is missing here, fetch that branch first.
         """
         opening = await ask(partial(fetch_opening, origin))
         if opening is None:
@@ -74,7 +69,7 @@ class ForkPulls:
         earlier = replace(origin, era=reconcile.kept.era)
         await self._await_kept(ask, origin, MAIN, opening)
         if await self._run_in_db_thread(self._replicas.forks.count, earlier):
-            await self.fetch_forks(ask, earlier, None if names is None else [MAIN, *names.get(earlier, ())])
+            await self.fetch_forks(ask, earlier)
         return await self._run_in_db_thread(self._replicas.begin_replica, origin, opening)
 
     async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
@@ -118,18 +113,15 @@ class ForkPulls:
             await self._fetch_cosignatures(ask, origin, branch, note)
         return bool(is_new)
 
-    async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
+    async def fetch_forks(self, ask: Ask, origin: Origin) -> bool:
         """Fetch and store what another node knows of a log's forks; return whether anything was new.
 
         That is the evidence, the unexplained checkpoints and the branches.
-
-        Without ``names``, ask the node for the branch names, and also store the cosignatures of the
-        checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
-        checkpoint.
+        Also store the cosignatures of the checkpoint that the node cosigned last.
         """
         evidence = await ask(lambda: fetch_pieces(origin, "evidence"))
         unexplained = await ask(lambda: fetch_pieces(origin, "unexplained"))
-        branches = await ask(lambda: fetch_branches(origin)) if names is None else names
+        branches = await ask(lambda: fetch_branches(origin))
         count = await _try_all(
             [
                 *(
@@ -140,7 +132,7 @@ class ForkPulls:
                 *(partial(self.fetch_branch, ask, origin, name) for name in branches),
             ]
         )
-        if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
+        if (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
             with suppress(VerificationError):  # the cosigned branch is not stored here
                 await self._run_in_db_thread(self._replicas.add_cosigned, origin, [cosigned])
         return count > 0
@@ -245,12 +237,25 @@ class ForkPulls:
     ) -> bool:
         """Fetch the further leaves of a stored branch; return whether there were any."""
 
-        def copy_with_room() -> Replica | None:
-            return replica if self._replicas.forks.has_room(replica.origin, replica.branch, claims) else None
+        def resume_point() -> tuple[ChainState, int] | None:
+            """Return the branch's state and the stored bytes of its newest bundle; None without room."""
+            has_room = self._replicas.forks.has_room(replica.origin, replica.branch, claims)
+            return (replica.state, replica.held_bytes()) if has_room else None
 
-        new = await pull_to_end(
-            ask, self._run_in_db_thread, copy_with_room, append_leaves, branch=branch, parts_max=PARTS_MAX
-        )
+        new = 0
+        size_before = -1
+        for _ in range(PARTS_MAX):
+            point = await self._run_in_db_thread(resume_point)
+            if point is None:
+                break
+            state, held_bytes = point
+            if state.size == size_before:
+                break
+            size_before = state.size
+            pulled = await ask(partial(pull, state, held_bytes, branch=branch))
+            if pulled is None:
+                break
+            new += await self._run_in_db_thread(append_leaves, pulled, verify_many)
         await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
@@ -281,42 +286,6 @@ async def _try_all(steps: Iterable[Callable[[], Awaitable[bool]]]) -> int:
     if refusals:
         raise refusals[0]
     return count
-
-
-async def pull_to_end(
-    ask: Ask,
-    run_in_db_thread: RunInDbThread,
-    copy: Callable[[], Replica | None],
-    append_leaves: Callable[[PulledLeaves, VerifyMany], int],
-    *,
-    branch: str = MAIN,
-    parts_max: int = sys.maxsize,
-) -> int:
-    """Fetch and store leaves, part by part, until a copy stops growing; return the number of new leaves.
-
-    ``copy`` is asked before each part, and returns the copy to continue, or None to stop.
-    """
-
-    def resume_point() -> tuple[ChainState, int] | None:
-        """Return the state of the copy, and the stored bytes of its newest bundle."""
-        replica = copy()
-        return None if replica is None else (replica.state, replica.held_bytes())
-
-    new = 0
-    size_before = -1
-    for _ in range(parts_max):
-        point = await run_in_db_thread(resume_point)
-        if point is None:
-            break
-        state, held_bytes = point
-        if state.size == size_before:
-            break
-        size_before = state.size
-        pulled = await ask(partial(pull, state, held_bytes, branch=branch))
-        if pulled is None:
-            break
-        new += await run_in_db_thread(append_leaves, pulled, verify_many)
-    return new
 
 
 def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:

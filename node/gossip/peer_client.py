@@ -80,8 +80,7 @@ class PeerClient:
                 else:
                     self._peers.note_answer(agency)
                     return result
-            if failed:  # an agency without an address exchanges folders
-                self._peers.note_silence(agency, failed, self._env.now_ms())
+            self._peers.note_silence(agency, failed, self._env.now_ms())
             others = {
                 url: answer
                 for url, answer in others.items()

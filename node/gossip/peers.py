@@ -112,7 +112,7 @@ class Peers:
         The roster's address stays as the last resort. While a long log is copied, the stored card may be
         outdated.
         """
-        configured = filter(is_url, self._config.peers.get(agency, ()))
+        configured = self._config.peers.get(agency, ())
         return tuple(dict.fromkeys((*configured, *self.signed_addresses(agency))))
 
     def signed_addresses(self, agency: str) -> list[str]:

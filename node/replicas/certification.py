@@ -1,7 +1,7 @@
 """Stores the cosignatures on checkpoints, and finds the newest certified checkpoint of each log.
 
 `ledger.governance.quorum` has the rules. Cosignatures come from this node's witness, from the answers of
-other witnesses, and on notes from nodes and files. A cosignature is stored only if the signature is valid, if
+other witnesses, and on notes from other nodes. A cosignature is stored only if the signature is valid, if
 the checkpoint's leaves are stored, and if the witness key counts. A key counts if the log pins the key's
 card, or if the card is the agency's newest. For all other lines only the name is read.
 """

@@ -305,26 +305,19 @@ class Replicas:
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.
 
+        Stop writing on a conflict with the database, and store the checkpoint's cosignatures.
         ``note`` is a checkpoint, or None if the agency holds nothing. Raise `VerificationError` if this log's
         key did not sign the checkpoint. Then the agency has not answered yet.
         """
-        if agency in self.newest:
-            self.check_own_checkpoint(agency, note)
-            self._own.gate.heard(agency)
-
-    def check_own_checkpoint(self, who: str, note: bytes | None) -> None:
-        """Compare a peer's checkpoint of the own log with the database; stop on a conflict.
-
-        Store its cosignatures. ``who`` names the source. Raise `VerificationError` if
-        this log's key did not sign the checkpoint.
-        """
+        if agency not in self.newest:
+            return
         answer = HeldByPeer(size=0, root=EMPTY_ROOT)
         if note is not None:
             checkpoint, _ = open_checkpoint(note, self._own.verifier)
             answer = HeldByPeer(size=checkpoint.size, root=checkpoint.root)
             if self._own.sequencer.state.size and checkpoint.size:
                 self.forks.note_checkpoint(note)
-        self._own.compare(who, answer)
+        self._own.compare(agency, answer)
         if note is not None:
             try:
                 self.certification.add_cosigned(note)
@@ -332,3 +325,4 @@ class Replicas:
                 pass  # another history: the gate is closed already
             except LedgerError as error:  # the peer has answered, and is not to blame
                 jsonlog.fault("cosignatures.not_stored", error)
+        self._own.gate.heard(agency)

@@ -186,11 +186,6 @@ def listed_branches(source: Source, origin: Origin) -> list[str]:
     return sorted(name for name in branches if layout.is_branch(name))
 
 
-def listed_eras(source: Source, agency: str) -> list[int]:
-    """Return the numbers of the eras (parts between repairs) of an agency's log that have any file."""
-    return sorted(set(_listed_eras(source.names() or [], agency)))
-
-
 def _roster_members(source: Source) -> Iterator[tuple[str, bytes]]:
     """Yield path and content of each roster version, and of the signatures on each version."""
     for version in range(1, layout.VERSIONS_MAX):

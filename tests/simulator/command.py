@@ -36,7 +36,6 @@ TALLY = {
     "new cards": "card",
     "agencies that joined": "joined",
     "agencies dropped": "left",
-    "files carried": "carried",
 }
 """The words of the last line, each with the event that it counts."""
 

@@ -46,8 +46,6 @@ class SimulatedNetwork:
         """(sender, receiver): nothing passes in this direction."""
         self.severed: set[tuple[str, str]] = set()
         """Like `blocked`, but healing does not restore these connections."""
-        self.islands: set[str] = set()
-        """Machines that only their own staff can reach, and that reach nobody."""
         self.lies: dict[str, Callable[[Request, Response], Response]] = {}
         """Machines whose answers are changed on the way out."""
         self.loss = 0.0
@@ -93,8 +91,7 @@ class SimulatedNetwork:
     async def _pass(self, sender: str, receiver: str, request: Request) -> None:
         """Wait for the delay of a message; raise `Unreachable` if the message is lost."""
         await asyncio.sleep(self._random.expovariate(1 / self.delay_s))
-        is_cut_off = {sender, receiver} & self.islands and {sender, receiver} <= self.machines.keys()
-        is_blocked = is_cut_off or (sender, receiver) in self.blocked | self.severed
+        is_blocked = (sender, receiver) in self.blocked | self.severed
         if is_blocked or self._random.random() < self.loss:
             self._trace.note("lost", sender, receiver, request.path)
             is_silent = is_blocked or self._random.random() < 0.3

@@ -125,7 +125,7 @@ def sign(draft: Path, **options: Any) -> None:
     "peers",
     multiple=True,
     metavar="AGENCY=URL",
-    help="Reach an agency at this URL or folder instead of its address in the roster.",
+    help="Reach an agency at this URL instead of its address in the roster.",
 )
 @click.option(
     "--from",

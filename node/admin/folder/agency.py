@@ -55,7 +55,7 @@ class PublicFile:
     agency: str
     title: str
     url: str | None
-    """None for an agency whose node has no address, because it exchanges folders."""
+    """None if the roster is to name no address for the agency."""
     root_key: bytes
 
 

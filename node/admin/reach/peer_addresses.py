@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from ledger.errors import LedgerError
 from ledger.sentence import Sentence
-from node.directory.config import Config, is_url
+from node.directory.config import Config
 from node.directory.networks import closed_network
 from node.directory.rosters import load_rosters
 from node.service.agency_files import AgencyFiles
@@ -33,7 +33,7 @@ def peer_addresses(config: Config) -> dict[str, list[str]]:
             state = stored.standing(agency).state
             if state is not None and (placed := state.authority.card) is not None:
                 signed[agency] = [*placed.card.urls, *signed.get(agency, ())]
-    addresses = {agency: list(filter(is_url, places)) for agency, places in config.peers.items()}
+    addresses = {agency: list(urls) for agency, urls in config.peers.items()}
     for agency, urls in signed.items():
         addresses[agency] = list(dict.fromkeys([*addresses.get(agency, ()), *urls]))
     return {agency: urls for agency, urls in addresses.items() if agency != config.agency}

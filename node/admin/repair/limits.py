@@ -98,7 +98,6 @@ def _head_list_warnings(files: AgencyFiles) -> Iterator[str]:
     if len(files.history.store.origins()) > heads.ROWS_MAX:
         yield Sentence(
             "the logs of this ledger have more than {most} eras in all, so nodes no longer announce the "
-            "oldest. A new or rebuilt node must read them from a folder: make it with pledger export, and "
-            "add it under [peers] in that node's node.toml",
+            "oldest. A new or rebuilt node cannot copy these logs, so keep recent backups of this node",
             heads.ROWS_MAX,
         )

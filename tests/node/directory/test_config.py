@@ -21,6 +21,7 @@ from node.directory.config import (
 )
 from node.directory.rosters import load_rosters, unknown_peers
 from tests.support.agencies import found_agencies
+from tests.support.operator_commands import ask
 
 GOOD = {
     "ledger": '"portfolio"',
@@ -79,6 +80,23 @@ def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
 def test_an_unknown_key_names_the_nearest(key: str, near: str) -> None:
     """A misspelt key must not silently leave a node on its default."""
     assert f"{key}: unknown key; did you mean {near}?" in refused(toml(**{key: '"x"'}))
+
+
+def test_folders_among_the_peers_are_ignored_with_one_warning() -> None:
+    """Release 0.5.0 read logs from them."""
+    peers = '{sport = ["/media/sport"], centre = ["/media/centre", "http://10.0.0.8"]}'
+    config = parse_config(toml(peers=peers), Path("/srv"))
+    assert config.peers == {"centre": ("http://10.0.0.8",)}
+    [warning] = config.warnings
+    assert "/media/sport, /media/centre" in warning and "write an http(s) address" in warning
+    assert not parse_config(toml(peers='{centre = ["http://10.0.0.8"]}'), Path("/srv")).warnings
+
+
+def test_the_doctor_shows_the_warning_about_an_old_setting(tmp_path: Path) -> None:
+    agency = found_agencies(tmp_path, ("district", "sport"))["district"]
+    agency.set_peers(sport="/media/stick")
+    [warning] = agency.config().warnings
+    assert ask("node", "doctor", "--dir", agency.directory, code=None)["warnings"].count(warning) == 1
 
 
 def test_a_key_like_no_other_is_answered_with_all_that_are_known() -> None:

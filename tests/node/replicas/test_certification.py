@@ -28,7 +28,7 @@ from pledger.protocol.messages import Request
 from tests.simulator.rereading import Tree
 from tests.support.memory_ledger import HOUR, key
 from tests.support.stored_leaves import make_leaf
-from tests.support.witness_nodes import NOW_S, WitnessNodes, ledger, names_on, rotate
+from tests.support.witness_nodes import NOW_S, WitnessNodes, cosign_newest, ledger, names_on, rotate
 
 FOUR = ("district", "sport", "centre", "north")
 ORIGIN = "test/district/1"
@@ -298,17 +298,17 @@ def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: W
 
 
 def test_nodes_that_never_meet_certify_by_files(three: WitnessNodes) -> None:
-    """A node cosigns a copy unasked, and the copy carries the cosignature back."""
+    """A node cosigns its copy of a log, and the copy carries the cosignature back."""
     for owner in three.nodes:
         three.pending(owner)
     for node in three.nodes.values():
         witnessing = node.witnessing
         for origin in [replica.origin for replica in node.replicas.newest.values()]:
             with pytest.raises(WitnessMustWait, match="5 hours ahead"):
-                witnessing.cosign_newest(origin, (HOUR - 5) * 3600)
+                cosign_newest(node, origin, (HOUR - 5) * 3600)
             assert witnessing.witness.latest(str(origin)).size == 0
             for _ in range(2):
-                witnessing.cosign_newest(origin, NOW_S)
+                cosign_newest(node, origin, NOW_S)
                 assert witnessing.witness.latest(str(origin)).size == 2
     for copy in ("sport", "centre"):
         shown = file(three, copy, "checkpoint")

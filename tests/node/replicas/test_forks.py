@@ -15,11 +15,9 @@ from ledger.forks.evidence import parse_evidence, prove_notes
 from ledger.governance.events import format_governance
 from ledger.origin import Head, Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-from ledger.verify.ledger import quiet
 from node.gossip.cosigning import format_add_checkpoint
 from node.replicas.replica import PulledLeaves
 from pledger.base.workers import verify_many
-from pledger.dossier.publishing import publish
 from pledger.protocol.heads import decode_head_list, digest_of, encode_head_list
 from pledger.protocol.messages import Request, Response
 from pledger.protocol.procedures import format_names
@@ -29,7 +27,6 @@ from tests.support.forking_nodes import (
     FIRST,
     OWNER,
     SECOND,
-    ServedTree,
     begin,
     branches_at,
     certified,
@@ -340,18 +337,16 @@ def test_a_copy_goes_on_although_its_history_is_only_a_branch_elsewhere(tmp_path
 
 
 @pytest.mark.slow
-def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None:
+def test_a_dossier_shows_a_fork_and_a_third_node_gets_the_same_evidence(tmp_path: Path) -> None:
     with net_of(tmp_path, *FOUR) as net:
         views(net)
         join(net, "centre", "sport")
         net.wait_for(lambda: branches_at(net, "centre") == 2 and branches_at(net, "sport") == 2, 120)
         reread(net.peers["centre"], tmp_path, level="leaf")
-        centre, folder = ServedTree(net.peers["centre"]), tmp_path / "stick"
-        publish(centre, net.peers["centre"].node.rosters.ledger_id, centre.branches, str(folder), quiet)
-        net.stop("youth")
-        net.agencies["youth"].set_peers(centre=folder)
-        youth = net.start("youth", 2, is_vouched=True).node
-        net.wait_for(lambda: branches_at(net, "youth") == 2, 60)
+        youth = net.peers["youth"].node
+        assert not youth.replicas.forks.is_forked(FIRST)
+        join(net, "centre", "youth")
+        net.wait_for(lambda: branches_at(net, "youth") == 2, 120)
         assert youth.replicas.forks.is_forked(FIRST)
         pieces = net.peers["centre"].node.replicas.forks.evidence.pieces(str(FIRST))
         assert youth.replicas.forks.evidence.pieces(str(FIRST)) == pieces

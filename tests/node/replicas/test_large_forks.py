@@ -16,7 +16,6 @@ from ledger.log.layout import Source
 from ledger.log.leaf import make_leaf
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-from node.gossip.folders import run_on_files
 from node.gossip.fork_pulls import ForkPulls
 from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
@@ -27,6 +26,7 @@ from tests.support.agencies import Agency, found_agencies
 from tests.support.big_log import fill
 from tests.support.forked_logs import cut, work
 from tests.support.memory_ledger import HOUR, Log, MemorySource, key
+from tests.support.served_files import run_on_files
 
 pytestmark = pytest.mark.slow
 
@@ -79,7 +79,7 @@ async def call(function: Callable[..., Any], *arguments: object) -> Any:
 
 def look(node: Node, source: Source) -> bool:
     """Meet a peer that shows another history."""
-    pulls = ForkPulls(node.replicas, call)
+    pulls = ForkPulls(node.replicas, call, "liar")
     return asyncio.run(pulls.fetch_branch(lambda work: call(run_on_files, work(), source), OWNER))
 
 
@@ -151,11 +151,12 @@ def test_of_a_hundred_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tupl
         work(side, 1 + number % 3)
     take_all(node, MemorySource(sides[0].files()))
     news = [look(node, MemorySource(side.files())) for side in sides[1:]]
-    assert news == [True] * BRANCHES_MAX + [False] * (99 - BRANCHES_MAX)
-    assert len(node.stores.leaves.branches(str(OWNER))) == 1 + BRANCHES_MAX
+    kept = BRANCHES_MAX + 1  # each peer may show one main branch beyond the limit
+    assert news == [True] * kept + [False] * (99 - kept)
+    assert len(node.stores.leaves.branches(str(OWNER))) == 1 + kept
     assert len(node.replicas.forks.evidence.pieces(str(OWNER))) == 64
     planned_era = planned(node)
-    assert len(planned_era.plan.reconcile.closes) == BRANCHES_MAX
+    assert len(planned_era.plan.reconcile.closes) == kept
 
 
 def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Node]) -> None:
@@ -164,9 +165,9 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
     files = {f"log/district/1/evidence/{number}": _two_openings(log, 2 + number) for number in range(64)}
-    pulls, source = ForkPulls(node.replicas, call), MemorySource(files)
+    pulls, source = ForkPulls(node.replicas, call, "liar"), MemorySource(files)
     with suppress(LedgerError):
-        asyncio.run(pulls.fetch_forks(lambda work: call(run_on_files, work(), source), OWNER, []))
+        asyncio.run(pulls.fetch_forks(lambda work: call(run_on_files, work(), source), OWNER))
     assert not node.replicas.forks.evidence.origins()
 
 

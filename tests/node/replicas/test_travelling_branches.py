@@ -12,7 +12,6 @@ from ledger.governance.events import Revoke, card_in
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.origin import Place
-from node.gossip.folders import run_on_files
 from node.gossip.fork_pulls import ForkPulls
 from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
@@ -33,6 +32,7 @@ from tests.support.forking_nodes import (
     reread,
 )
 from tests.support.memory_ledger import Log, MemorySource, key, record
+from tests.support.served_files import run_on_files
 from tests.support.virtual_network import Net, net_of
 
 pytestmark = pytest.mark.slow
@@ -53,7 +53,7 @@ def stolen(net: Net, count: int = 0, back: int = 1) -> Log:
     return log
 
 
-def show(net: Net, name: str, log: Log, source: str = "") -> None:
+def show(net: Net, name: str, log: Log, source: str = "liar") -> None:
     """Let a node fetch a log as the main branch of ``source``."""
     peer = net.peers[name]
     files = MemorySource(log.files())
@@ -109,12 +109,13 @@ def test_junk_leaves_room_for_one_main_branch_of_each_peer(
 ) -> None:
     monkeypatch.setattr(f"node.replicas.forks.{limit}", 1)
     begin_apart(net)
+    show(net, OWNER, stolen(net, 1), "thief")  # the room is now full
     taken = []
-    for source in ("", "", "liar", "liar", "sport"):
+    for source in ("liar", "liar", "sport", "sport"):
         log = stolen(net, 1)
         show(net, OWNER, log, source)
         taken.append(holds(net, OWNER, log))
-    assert taken == [True, False, True, False, True]
+    assert taken == [True, False, True, False]
 
 
 def refused_for_junk(net: Net) -> list[Log]:

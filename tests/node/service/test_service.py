@@ -23,7 +23,6 @@ from pledger.protocol.messages import Request, Response, parse_problem
 from pledger.protocol.signed_request import REQUESTS_PATH
 from pledger.protocol.submission import Submission
 from tests.support.memory_ledger import key
-from tests.support.rewrites import folder_with
 from tests.support.roster_versions import roster, sign
 from tests.support.unforeseen import SECRET, break_function
 from tests.support.virtual_network import Net, Peer
@@ -213,17 +212,15 @@ def test_the_other_peers_go_on_beside_a_peer_whose_answers_raise(unforeseen: Cou
     "target",
     [
         "node.gossip.outside_witnesses.read_answer",
-        "node.gossip.folders.read_rosters",
-        "node.gossip.folders.pull_to_end",
         "node.directory.ballot.signed_lines",
     ],
 )
-def test_an_outside_witness_a_folder_and_a_vote_fail_alone(unforeseen: Counts, net: Net, target: str) -> None:
+def test_an_outside_witness_and_a_vote_fail_alone(unforeseen: Counts, net: Net, target: str) -> None:
     agency, url = net.agencies["district"], "http://127.0.0.1:1"
     vkey = format_vkey(verifier_of("witness.example/w", key("notary").public_key, TYPE_COSIGNATURE))
     (agency.directory / "witnesses.txt").write_text(f"witness notary {vkey} {url}\nquorum notary\n")
     agency.change_config('witnesses = ""', 'witnesses = "witnesses.txt"')
-    agency.set_peers(sport=folder_with(agency.world.tree(), net.base / "stick"), centre=url)
+    agency.set_peers(centre=url)
     net.pages[url] = Response(status=200, body=b"odd", content_type="text/plain")
     first = agency.world.roster
     draft = roster([*first.agencies, "youth"], follows=first, record_schema=first.record_schema_json)

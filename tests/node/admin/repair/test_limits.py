@@ -218,7 +218,7 @@ def test_an_entry_of_a_very_old_era_is_checked_against_the_log(
     say("verify", *entry)
 
 
-def test_eras_that_no_node_announces_come_from_a_folder(
+def test_eras_that_no_node_announces_are_reported_and_still_exported(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made = founded(tmp_path, ("district", "sport"))
@@ -227,16 +227,13 @@ def test_eras_that_no_node_announces_come_from_a_folder(
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     at_rest(nodes)
     running["sport"].stop()
-    assert "[peers]" not in warnings()
+    assert "no longer announce" not in warnings()
     for _ in range(3):
         say(*REPAIR)
-    assert "[peers]" in warnings()
+    assert "no longer announce" in warnings()
     monkeypatch.setattr("pledger.dossier.snapshot.WAIT_MAX_S", 0)
-    url = made["district"].url
-    say("export", "--from", url, "-o", "folder")
-    made["sport"].change_config(f'"{url}"', f'"{url}", "{tmp_path / "folder"}"')
-    nodes.serve(made["sport"])
-    wait_for(lambda: any(log["origin"] == "test/district/4" for log in made["sport"].status()["logs"]))
+    say("export", "--from", made["district"].url, "-o", "folder")
+    assert sorted(era.name for era in Path("folder/log/district").iterdir()) == ["1", "2", "3", "4"]
 
 
 def test_a_repair_says_that_a_clone_has_outgrown_its_room(
