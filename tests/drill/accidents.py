@@ -11,12 +11,14 @@ from pathlib import Path
 
 from ledger.errors import LedgerError
 from node.directory.config import load_config
-from tests.drill import root_thief
+from tests.drill import forger, root_thief
 from tests.drill.families import Families
 from tests.drill.operators import Interrupted, Operators
+from tests.drill.oracle import check_not_in_log
 from tests.drill.region import Region, accepted_marks, send_to
 from tests.drill.server import Server
 from tests.drill.visitors import Visitors
+from tests.support.agencies import wait_for
 from tests.support.going_back import DatabaseCopy
 from tests.support.postgres_server import PostgresServer, find_programs
 
@@ -27,7 +29,7 @@ class Drill:
     def __init__(self, region: Region, families: Families) -> None:
         self.region = region
         self.visitors = Visitors(families)
-        self.operators = Operators(region, self.visitors.check_nothing_leaks)
+        self.operators = Operators(region, self.let_strangers_try)
         self.district = region.district
         self.unmended = list[str]()
         """The accidents since all was last well."""
@@ -37,6 +39,11 @@ class Drill:
         self._postgres = dict[str, PostgresServer]()
         """The server of each of the district's databases, by its address."""
         self._go_back: Callable[[], None] | None = None
+
+    def let_strangers_try(self) -> None:
+        """Let the thieves upload their records, and the visitors look for leaks."""
+        forger.upload(self.region)
+        self.visitors.check_nothing_leaks()
 
     # The remedy
 
@@ -105,6 +112,12 @@ class Drill:
         self._need_health()
         self._copy(load_config(self.district.directory).keys_database)
         self.reboot()
+
+    def accomplice(self) -> None:
+        """The registrar admits a teacher who may write only marks, and who will sign anything for a thief."""
+        self._need_health()
+        forger.admit_accomplice(self.region)
+        self.region.wait_for_rest()
 
     # Accidents
 
@@ -270,6 +283,56 @@ class Drill:
 
     def killed_node(self, operations: int) -> None:
         self.district.light_fuse("node", operations)
+
+    # What a thief does next. All but `voided_grant` need an `accomplice`, and a second agency
+
+    def forged_entries(self) -> None:
+        """The folder's thief takes the address, and has forged entries certified. A clerk records there."""
+        region = self.region
+        region.wait_for_rest()
+        self.district.systemctl("stop")
+        clone = region.copy_district("clone")  # his loot, with the public log brought up to date
+        forger.forge(region, clone)
+        with forger.at_address(region, clone):
+            wait_for(lambda: clone.status()["is_sequencing"], "the thief's node to record")
+            assert region.record(region.clerks[0])
+            forger.wait_until_certified(clone)
+
+    def forged_branch(self) -> None:
+        """The folder's thief forks the log with forged entries. The true node's branch stays certified."""
+        region = self.region
+        region.wait_for_rest()
+        loot = region.loot[-1]
+        forgeries = forger.forge(region, loot)
+        loot.systemctl("start")
+        forger.wait_until_held(self.district, forgeries)
+        loot.power_off()
+
+    def late_branch(self) -> None:
+        """After the remedy, the folder's thief continues the closed era with forged entries."""
+        self._need_health()
+        region = self.region
+        forgeries = forger.forge(region, region.loot[-1])
+        self.district.systemctl("stop")
+        with forger.at_address(region, region.loot[-1]):
+            forger.wait_until_held(region.servers[1], forgeries)
+        forger.wait_until_held(self.district, forgeries)
+        region.wait_for_rest()
+        check_not_in_log(region, forgeries)
+
+    def forged_era(self) -> None:
+        """The root key's thief adds forged entries to his era."""
+        hideout = self.region.hideouts[-1]
+        hideout.systemctl("stop")
+        forgeries = forger.forge(self.region, hideout)
+        hideout.systemctl("start")
+        forger.wait_until_held(self.region.servers[1], forgeries)
+
+    def voided_grant(self) -> None:
+        """The registrar renews all grants. The root key's thief then voids those of his own registrar."""
+        assert self.district.type("pledger staff renew --until 2199-01-01 --yes").code == 0
+        self.region.unsuspected |= {thief.key for thief in self.region.thieves}
+        root_thief.void_grants(self.region)
 
     def _copy(self, place: Path | str) -> None:
         if isinstance(place, Path):

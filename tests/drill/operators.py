@@ -181,9 +181,9 @@ class Operators:
     def _applies(self, server: Server, instruction: Instruction, advice: Advice) -> bool:
         if "draft ..." in advice.text and not self._last("pledger roster draft"):
             return False  # the next line has the whole command
-        if "--suspect-from" in advice.text:
+        if any("--suspect-from" in command for command in instruction.commands):
             self.decisions.add("which grants the registrar did not make")
-            return bool(self._unwanted_keys(advice))
+            return bool(self._suspect_keys(advice))
         if "Ask its holder" in instruction.lead_in and self._unwanted_keys(advice):
             return False
         if not all(self._is_true(condition, server, advice) for condition in instruction.conditions):
@@ -205,6 +205,7 @@ class Operators:
             "being restored too": lambda: not any(other.is_running for other in region.servers),
             "passphrase was changed": lambda: region.loot,
             "were stolen": lambda: region.loot,
+            "not replaced the node's keys": lambda: any("key_stolen" in owed for owed in self.intentions),
             "none of you signed": lambda: self._is_robbed(server),
             "are yours|is yours but": lambda: server in region.servers and not self._is_robbed(server),
             "now runs elsewhere": lambda: server not in region.servers,
@@ -238,6 +239,11 @@ class Operators:
         """Return the keys in the text that no present member of staff holds."""
         staff = {clerk.key for clerk in self.region.clerks}
         return sorted(set(re.findall(r"\b[0-9a-f]{64}\b", f"{advice.problem} {advice.text}")) - staff)
+
+    def _suspect_keys(self, advice: Advice) -> set[str]:
+        """Return the keys to revoke as stolen. Only the doctor casts doubt on the registrar's own grants."""
+        keys = set(self._unwanted_keys(advice))
+        return keys if advice.problem else keys - self.region.unsuspected
 
     def _carry_out(
         self, server: Server, instruction: Instruction, advice: Advice, reader: Clerk | None

@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 
+from ledger.origin import Place
+from ledger.records.requests import KEY_KIND
 from node.directory.config import load_config
 from node.service.agency_files import AgencyFiles, card_in_force
-from tests.drill.region import PUPILS, Region, accepted_marks, send_to
+from tests.drill import forger
+from tests.drill.region import PUPILS, Forgery, Region, accepted_marks, send_to
 from tests.support.clerks import Clerk
 
 
 def check_end(region: Region) -> None:
     region.note("== the oracle")
     _check_one_writer(region)
+    _check_no_forgery_stored(region)
+    _check_accomplices_exposed(region)
     _check_thieves_shut_out(region)
     _check_clerks_record(region)
     check_readable(region)
+    _check_honest_records_stored(region)
     region.wait_for_rest()
     _check_nothing_reached_thieves(region)
     _check_dossier(region)
@@ -36,6 +43,41 @@ def _check_thieves_shut_out(region: Region) -> None:
         assert region.clerk_types(thief, "portfolio", PUPILS[0]).code, "the thief reads"
     if region.thieves and not region.has_left:
         assert region.hire() in region.clerks, "the registrar cannot admit anybody"
+
+
+def _check_no_forgery_stored(region: Region) -> None:
+    forger.upload(region)
+    stored = _stored_records(region)
+    for forgery in region.forgeries:
+        if forgery.record.kind == KEY_KIND:
+            assert not forger.can_read(region, forgery), f"the thief reads with {forgery.name}"
+        assert forgery.record.hash not in stored, f"the node has stored {forgery.name}"
+
+
+def _check_accomplices_exposed(region: Region) -> None:
+    """The log marks each entry of an accomplice as suspect, or her invented prize would verify.
+
+    A node that has lost her rights cannot tell that she has exceeded them.
+    """
+    accomplices = {teacher.public_key for teacher in region.accomplices}
+    with region.district.files() as files:
+        authority = files.state.authority
+        known_rights = set(files.log.column("SELECT commitment FROM scope"))
+        for forgery in region.forgeries:
+            author = forgery.submission.entry.header.author
+            place = _place_of(forgery, files)
+            if author not in accomplices or place is None:
+                continue
+            if all(placed.grant.scope in known_rights for placed in authority.grants[author]):
+                since = authority.stolen.get(author)
+                assert since is not None and since <= place, f"{forgery.name} is not marked as suspect"
+
+
+def check_not_in_log(region: Region, forgeries: Sequence[Forgery]) -> None:
+    """The true node has not appended what a replaced log key has accepted."""
+    with region.district.files() as files:
+        for forgery in forgeries:
+            assert _place_of(forgery, files) is None, f"the node has appended {forgery.name}"
 
 
 def _check_nothing_reached_thieves(region: Region) -> None:
@@ -78,6 +120,26 @@ def _read(region: Region, clerk: Clerk) -> set[str]:
         assert done.exit_code == 0, f"a clerk cannot read\n{done.output}"
         hashes |= {record["id"] for record in json.loads(done.stdout)["records"]}
     return hashes
+
+
+def _check_honest_records_stored(region: Region) -> None:
+    """The node has each record, of any kind, for which a clerk's outbox has a receipt."""
+    stored = _stored_records(region)
+    for clerk in region.clerks:
+        accepted = (entry for entry in clerk.entries() if entry.state == "accepted")
+        for record in (record for entry in accepted for record in entry.records):
+            assert record.hash in stored, f"a clerk's {record.kind} has not come back"
+
+
+def _stored_records(region: Region) -> set[bytes]:
+    with region.district.files() as files:
+        return set(files.log.column("SELECT record_hash FROM record WHERE sealed IS NOT NULL"))
+
+
+def _place_of(forgery: Forgery, files: AgencyFiles) -> Place | None:
+    logs = files.history.logs
+    found = logs.find_entry(logs.history(files.origin), forgery.entry_id)
+    return None if found is None else Place(found[0].origin.era, found[1])
 
 
 def _check_dossier(region: Region) -> None:

@@ -16,8 +16,11 @@ from unittest.mock import patch
 
 import trustme
 
+from ledger.crypto import SigningKey
+from ledger.records.record import Record
 from node.admin.server import install
 from node.directory.stored_passphrase import store_passphrase
+from pledger.protocol.submission import Submission
 from pledger.workspace.store.folder import save_settings
 from pledger.workspace.sync.node_recovery import ask_slips, confirm_slips
 from tests.drill.program import Screen, trust_authority
@@ -48,6 +51,22 @@ class _Proxied(Agency):
         return self.web.url
 
 
+@dataclass(kw_only=True)
+class Forgery:
+    """An entry with a single record, which its author had no right to write."""
+
+    name: str
+    record: Record
+    submission: Submission
+    guardian: SigningKey
+    """The key with which the thief wants to read the pupil's records."""
+    last_answer: str = ""
+
+    @property
+    def entry_id(self) -> bytes:
+        return self.submission.entry.header.entry_id
+
+
 class Region(ExitStack):
     """A ledger at work. All its processes end with the ``with`` block."""
 
@@ -73,6 +92,11 @@ class Region(ExitStack):
         self.hideouts = list[Server]()
         """The machines of the root key's thieves."""
         self.thieves = list[Clerk]()
+        self.accomplices = list[SigningKey]()
+        """The teachers whom the registrar has honestly admitted, and who sign for the thieves."""
+        self.unsuspected = set[str]()
+        """The keys of thieves and accomplices that the true registrar has granted or renewed."""
+        self.forgeries = list[Forgery]()
         self.has_left = False
         self.was_rolled_back = False
         self.numbers = count()

@@ -6,6 +6,7 @@ import datetime
 import shutil
 from dataclasses import replace
 
+from ledger.origin import Place
 from node.admin.folder.cards import CardChanges, plan_card, post_entry, sign_card
 from node.admin.folder.keys import read_root_key
 from node.directory.config import load_config
@@ -18,15 +19,12 @@ from tests.support.agencies import PASSPHRASE, ROOT_PASSPHRASE, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, write_secret
 
+_REGISTRAR = key(THIEFS_REGISTRAR).public_key
+
 
 def post_card(region: Region) -> None:
     """Send the honest node a card with the thief's registrar. Both of his keys then admit an accomplice."""
-    config = load_config(region.copy_district("public").directory)  # for the public log
-    changes = CardChanges(rotate=(), add=[key(THIEFS_REGISTRAR).public_key], drop=(), void_from=None, urls=())
-    root = read_root_key(region.district.root_key, ROOT_PASSPHRASE)
-    card = sign_card(plan_card(config, changes).draft, root, datetime.datetime.now(datetime.UTC))
-    post_entry(config, card, url=region.district.web.url)
-    region.wait_for_rest()
+    _post(region, CardChanges(rotate=(), add=[_REGISTRAR], drop=(), void_from=None, urls=()))
 
     hideout = region.copy_district("hideout")
     region.hideouts.append(hideout)
@@ -41,6 +39,19 @@ def post_card(region: Region) -> None:
     accept(district, district.grant(friend.name, by="root"))
     assert region.record(friend)
     region.thieves += [forger, friend]
+
+
+def void_grants(region: Region) -> None:
+    """Send a card without the thief's registrar, which declares all her grants void."""
+    _post(region, CardChanges(rotate=(), add=(), drop=[_REGISTRAR], void_from=Place(1, 0), urls=()))
+
+
+def _post(region: Region, changes: CardChanges) -> None:
+    config = load_config(region.copy_district("public").directory)  # for the public log
+    root = read_root_key(region.district.root_key, ROOT_PASSPHRASE)
+    card = sign_card(plan_card(config, changes).draft, root, datetime.datetime.now(datetime.UTC))
+    post_entry(config, card, url=region.district.web.url)
+    region.wait_for_rest()
 
 
 def open_era(region: Region) -> None:

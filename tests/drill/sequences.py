@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import traceback
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -28,6 +28,12 @@ SIGNINGS = (
 )
 THIEFS_ERAS = ("thiefs_era", "thiefs_era_and_stop", "stop_and_thiefs_era")
 ROOT_THEFTS = ("thiefs_card", "thiefs_card_and_stop", *THIEFS_ERAS)
+SEQUELS = {
+    "stolen_folder": ("forged_entries", "forged_branch", "late_branch"),
+    "thiefs_card": ("voided_grant",),
+    **dict.fromkeys(THIEFS_ERAS, ("forged_era",)),
+}
+"""What a thief may do right after each theft."""
 KILLS = ("killed_command", "killed_node")
 OF_PARTNERS = ("partner_vanishes", "agency_leaves", "partners_dead_disk")
 ACCIDENTS = (
@@ -88,7 +94,23 @@ def draw_sequence(seed: int) -> str:
             is_counted = accident == "killed_in_decision"
             steps.append(f"{accident}:{random.randrange(GUARD_OPERATIONS)}" if is_counted else accident)
         accidents.append(accident)
-    return " ".join([str(agencies), *steps])
+    return " ".join([str(agencies), *_with_sequels(agencies, steps, Random(f"thieves {seed}"))])
+
+
+def _with_sequels(agencies: int, steps: Sequence[str], random: Random) -> Iterator[str]:
+    """Yield the steps, and after most thefts what the thief does next."""
+    for index, step in enumerate(steps):
+        sequels = list(SEQUELS.get(step, ()))
+        if agencies - steps[:index].count("partner_vanishes") == 1:  # nobody would copy the thief's log
+            sequels = [sequel for sequel in sequels if sequel == "voided_grant"]
+        if any(later.startswith(KILLS) for later in steps[index + 1 : index + 2]):  # it needs the remedy
+            sequels = [sequel for sequel in sequels if sequel != "late_branch"]
+        if not sequels or random.random() < 0.2:
+            yield step
+        elif (sequel := random.choice(sequels)) == "voided_grant":
+            yield from (step, sequel)
+        else:
+            yield from ("accomplice", step, sequel)
 
 
 def _work_before(accident: str, random: Random) -> list[str]:
@@ -180,4 +202,4 @@ def _visit(drill: Drill, families: Families) -> None:
         drill.visitors.check_wanted_work()
     elif not set(drill.unmended) <= set(HARMLESS):
         families.expect_loss()
-    drill.visitors.check_nothing_leaks()
+    drill.let_strangers_try()

@@ -20,6 +20,8 @@ from typing import Any
 
 from cli.terminal import output
 from node.admin.server import install
+from node.directory.config import load_config
+from node.service.agency_files import AgencyFiles
 from pledger.base.files import format_toml
 from tests.drill.program import Program, Screen
 from tests.drill.web_server import HOST, WebServer
@@ -82,6 +84,12 @@ class Server:
                 return dict(json.load(answer))
         except (OSError, HTTPException):
             return {}
+
+    @contextmanager
+    def files(self) -> Iterator[AgencyFiles]:
+        """Read the node's folder, with the log's database as it is now, although the node goes on writing."""
+        with AgencyFiles(load_config(self.directory)) as files, files.log.snapshot():
+            yield files
 
     def configure(self, **values: object) -> None:
         path = self.directory / "node.toml"

@@ -12,7 +12,7 @@ from node.records.store.erasures import ErasureJournal
 from node.service.folder import ERASURES_FILE
 from tests.drill.advice import Advice
 from tests.drill.region import Region
-from tests.drill.sequences import ACCIDENTS, Outcome, draw_sequence, play
+from tests.drill.sequences import ACCIDENTS, SEQUELS, Outcome, draw_sequence, play
 from tests.drill.server import KILLED
 
 
@@ -25,6 +25,11 @@ def mended(sequence: str, *, has_fresh_processes: bool = False) -> Outcome:
 def test_the_seeds_draw_every_accident_and_every_size() -> None:
     drawn = {step.partition(":")[0] for seed in range(200) for step in draw_sequence(seed).split()}
     assert drawn >= {*ACCIDENTS, *"1234", "families", "postgres", "log_copied", "keys_copied"}
+
+
+def test_the_seeds_draw_all_that_a_thief_does_next() -> None:
+    drawn = {step for seed in range(1000) for step in draw_sequence(seed).split()}
+    assert drawn >= {sequel for sequels in SEQUELS.values() for sequel in sequels}
 
 
 def test_commands_are_read_with_their_conditions() -> None:
@@ -45,6 +50,40 @@ def test_three_commands_are_enough(sequence: str) -> None:
 @pytest.mark.parametrize("sequence", ["2 thiefs_card", "3 thiefs_era_and_stop"])
 def test_the_advice_shuts_out_the_thief_of_a_root_key(sequence: str) -> None:
     mended(sequence)
+
+
+@pytest.mark.slow
+def test_no_record_is_stored_because_a_thief_has_had_its_entry_certified() -> None:
+    outcome = mended("2 accomplice stolen_folder forged_entries")
+    assert "the contest_award by the accomplice: record.scope" in outcome.transcript
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "sequence",
+    [
+        "2 accomplice stolen_folder forged_branch",
+        "2 accomplice thiefs_era forged_era",
+        "2 accomplice stolen_folder forged_entries remedy:1 dead_disk",
+        "2 accomplice stolen_folder forged_entries remedy agency_leaves dead_disk",
+    ],
+)
+def test_forged_records_stay_out_after_a_move_or_a_loss(sequence: str) -> None:
+    mended(sequence)
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_late_branch_of_a_stolen_log_key_plants_nothing() -> None:
+    """The node appends none of its entries. The next repair moves them, and their records are refused."""
+    mended("2 accomplice stolen_folder late_branch dead_disk")
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_thief_cannot_hide_his_friend_by_voiding_her_grant() -> None:
+    mended("2 thiefs_card voided_grant")
 
 
 @pytest.mark.slow
