@@ -199,7 +199,7 @@ class Operators:
             NEVER: lambda: False,
             "node.toml is right": lambda: f"node.toml is {server.web.url}" in advice.problem,
             "the card is right": lambda: advice.problem.endswith(server.web.url),
-            "no longer has the computer": lambda: region.orphans or region.thieves,
+            "no longer has the computer": lambda: region.orphans or region.thieves or region.turned_away,
             "was rolled back": lambda: region.was_rolled_back,
             "if it was not": lambda: not region.was_rolled_back,
             "being restored too": lambda: not any(other.is_running for other in region.servers),

@@ -79,6 +79,8 @@ class Region(ExitStack):
         self.copies = list[Server]()
         self.gone = list[str]()
         self.clerks = list[Clerk]()
+        self.turned_away = list[Clerk]()
+        """The applicants who never come back. Their grants wait in the registrar's outbox, and may follow."""
         self.accepted = set[str]()
         """The hashes of the marks for which a clerk has had a receipt."""
         self.orphans = dict[str, bytes]()
@@ -212,6 +214,8 @@ class Region(ExitStack):
         clerk = self.new_computer("clerk")
         if self.admit(clerk, self.district):
             self.clerks.append(clerk)
+        elif not self.has_left:
+            self.turned_away.append(clerk)
         return clerk
 
     def clerk_types(self, clerk: Clerk, *words: str | Path) -> Screen:

@@ -160,6 +160,7 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
         ),
         "2 new_address remedy stolen_folder",
         "2 dead_disk partners_dead_disk",
+        "2 marks snapshot_put_back_and_boot new_clerk remedy new_clerk backup dead_disk",
         "2 partner_vanishes dead_disk",
         "2 agency_leaves lost_databases address_in_settings",
         "2 dead_disk remedy agency_leaves remedy snapshot_put_back_and_boot",
