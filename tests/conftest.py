@@ -2,10 +2,12 @@
 
 import gc
 import os
+import re
 import signal
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from functools import cache
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
@@ -39,6 +41,8 @@ __all__ = [
     "with_tweetnacl",
     "without_npm",
 ]
+
+SLOW_MODULE = re.compile(r"^pytestmark = .*pytest\.mark\.slow", re.MULTILINE)
 
 pytest.register_assert_rewrite("tests.support.both_verifiers")
 clock.start()
@@ -83,6 +87,13 @@ def pytest_configure(config: pytest.Config) -> None:
     stack = ExitStack()
     stack.enter_context(empty_home())  # for imports, and for fixtures that serve several tests
     config.add_cleanup(stack.close)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Keep a run of the fast tests from importing the modules that are slow as a whole."""
+    if config.option.markexpr == "not slow" and collection_path.match("test_*.py"):
+        return bool(SLOW_MODULE.search(collection_path.read_text("utf-8"))) or None
+    return None
 
 
 @pytest.hookimpl(wrapper=True)

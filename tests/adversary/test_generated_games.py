@@ -63,9 +63,9 @@ class Adversary(RuleBasedStateMachine):
         self._stack.close()
 
 
-@pytest.mark.parametrize("games", [3, pytest.param(30, marks=pytest.mark.slow)])
-def test_no_order_of_moves_breaks_a_law(games: int) -> None:
-    run_state_machine_as_test(Adversary, settings=settings(max_examples=games, stateful_step_count=12))
+@pytest.mark.slow
+def test_no_order_of_moves_breaks_a_law() -> None:
+    run_state_machine_as_test(Adversary, settings=settings(max_examples=30, stateful_step_count=12))
 
 
 @pytest.mark.slow

@@ -19,8 +19,10 @@ from tests.adversary.on_nodes import OnNodes
 from tests.adversary.truth import LIAR
 from tests.support.operator_commands import files_in, say, write_secret
 
+pytestmark = pytest.mark.slow
 
-@pytest.fixture(params=["in memory", pytest.param("on nodes", marks=pytest.mark.slow)])
+
+@pytest.fixture(params=["in memory", "on nodes"])
 def game(request: pytest.FixtureRequest) -> Iterator[Game]:
     with Table(on_nodes=request.param == "on nodes").new_game() as made:
         yield made
@@ -478,7 +480,6 @@ def test_a_new_root_key_cannot_bring_back_a_void_era(game: Game, on: int, *, exp
     game.heal(expels=expels)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("game", ["on nodes"], indirect=True)
 @pytest.mark.parametrize("on", [5, 4], ids=["in a void era", "beyond the final head"])
 def test_a_repair_refuses_to_build_on_what_a_vote_has_cut_off(game: Game, on: int) -> None:

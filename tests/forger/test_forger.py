@@ -14,7 +14,7 @@ from tests.forger.doors import Doors, open_doors
 from tests.forger.stories import STORIES, tell
 from tests.support.office_client import OfficeClient
 
-FAST_STORIES = (
+SHORT_STORIES = (
     "a_stranger_hands_over_a_policy_as_the_dossier",
     "the_system_key_writes_an_award",
     "a_family_rewrites_its_award",
@@ -33,16 +33,11 @@ def doors() -> Iterator[Doors]:
         yield opened
 
 
-@pytest.mark.parametrize(
-    "story",
-    [
-        *FAST_STORIES,
-        *(pytest.param(name, marks=pytest.mark.slow) for name in STORIES if name not in FAST_STORIES),
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("story", STORIES)
 def test_story(doors: Doors, story: str) -> None:
     for attempt in tell(STORIES[story]):
-        assert doors.lies(attempt, is_thorough=story in FAST_STORIES) == [], attempt.name
+        assert doors.lies(attempt, is_thorough=story in SHORT_STORIES) == [], attempt.name
 
 
 @pytest.mark.slow

@@ -84,6 +84,7 @@ def test_the_dossier_is_verified_and_has_each_kind_of_file() -> None:
     assert kinds <= {part for path in FILES for part in path.split("/")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path",
     [pytest.param(path, marks=pytest.mark.slow if "/entries/" in path else ()) for path in sorted(FILES)],
@@ -98,6 +99,7 @@ def test_each_edited_field_gets_the_prescribed_verdict(path: str) -> None:
             assert any(path in text for text in verify(MemorySource(files), LEDGER_ID).warnings), field
 
 
+@pytest.mark.slow
 def test_an_edited_opening_is_false_and_not_undecided() -> None:
     """A later version of the leaf, or a kept state that no file has, would only be incomplete."""
     [path] = [path for path in FILES if path.startswith("log/district/2/tile/entries/")]

@@ -29,6 +29,8 @@ from tests.support.forked_logs import (
 )
 from tests.support.memory_ledger import HOUR, Files, Log, World, record
 
+pytestmark = pytest.mark.slow
+
 WORLDS, MUTATIONS = 12, 4
 ALL = ("centre", "district", "sport")
 

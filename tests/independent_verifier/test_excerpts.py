@@ -261,6 +261,7 @@ def test_a_replaced_registrar_cannot_report_a_theft() -> None:
     assert story.judges(honest, story.stolen_uncertified()).verdict(story.proof) == {"log.forked"}
 
 
+@pytest.mark.slow
 def test_a_second_informant_shows_the_adopt_that_the_first_has_left_out() -> None:
     story = Story()
     cards = parse_excerpt(excerpt_of(story.certified(), story.question, story.ledger)).cards

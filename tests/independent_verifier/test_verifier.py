@@ -363,6 +363,7 @@ def test_flipped_bits_of_a_dossier_are_judged_alike(tmp_path: Path) -> None:
         assert verifier.verify(data, world.ledger_id) == ours
 
 
+@pytest.mark.slow
 def test_a_log_of_two_bundles_is_judged_alike() -> None:
     world = World()
     log = world.logs["centre"]
@@ -382,6 +383,7 @@ def _verify_zip(path: Path, ledger_id: bytes) -> Report:
         return problem_report(ledger_id, "zip.layout", str(error))
 
 
+@pytest.mark.slow
 def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> None:
     world = World()
     log = world.logs["centre"]

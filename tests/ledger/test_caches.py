@@ -5,7 +5,11 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
+import pytest
+
 from tests.support.source_texts import trees, walk
+
+pytestmark = pytest.mark.slow
 
 MAY_STAY = {
     "It holds only the program's own texts and tables.": """

@@ -59,6 +59,7 @@ def test_any_bytes_are_refused_or_canonical(data: bytes) -> None:
         assert encode(value) == data
 
 
+@pytest.mark.slow
 @given(values, st.data())
 def test_a_value_decodes_to_itself_and_a_changed_byte_does_not(value: Any, draw: st.DataObject) -> None:
     data = encode(value)

@@ -45,6 +45,7 @@ def test_signs_and_verifies_the_vectors_of_rfc_8032(vector: dict[str, str]) -> N
     check_signature(public_key, message, signature)
 
 
+@pytest.mark.slow
 def test_no_changed_signature_message_or_key_verifies() -> None:
     key, message = SigningKey(SEED), b"a portfolio"
     signature = key.sign(message)

@@ -9,6 +9,8 @@ import pytest
 from ledger.persistent import GrownList, LayeredMap
 from tests.support.work import peak_of
 
+pytestmark = pytest.mark.slow
+
 
 def test_every_version_stays_as_it_was() -> None:
     """Every version equals a plain dictionary that was changed in the same way."""

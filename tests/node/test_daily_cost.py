@@ -29,6 +29,8 @@ from tests.support.region import Region
 from tests.support.school import School, opened
 from tests.support.virtual_network import Net, Peer, net_of
 
+pytestmark = pytest.mark.slow
+
 CLIENTS = 64
 
 
@@ -113,7 +115,6 @@ def test_a_visit_makes_no_statement_for_each_entry(school: School, era: Era) -> 
     assert len(statements) <= {1: 33, 2: 62}[era.number]
 
 
-@pytest.mark.slow
 def test_each_grant_is_replayed_once_for_all_moved_entries(net: Net) -> None:
     """The moved marks repeat facts of the kept branch, so they are judged at both of their places."""
     agency = net.agencies[OWNER]

@@ -21,6 +21,8 @@ from tests.support.eras import Era
 from tests.support.memory_ledger import portfolio_of, record
 from tests.support.staff_requests import LocalAgency
 
+pytestmark = pytest.mark.slow
+
 PUPILS = [f"pupil {number}" for number in range(35)]
 SUBJECTS = ("math", "physics")
 EARLIER_TERMS = 12

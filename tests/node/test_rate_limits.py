@@ -49,6 +49,7 @@ def test_an_auditor_of_a_million_entries_is_not_hindered() -> None:
     assert flood[-1] > 0 and not bounds.pause_s("auditor", "a/1", 0, 0.0)
 
 
+@pytest.mark.slow
 def test_strangers_do_not_use_up_the_reads_of_a_log_that_witnesses_need() -> None:
     bounds = Limits()
     for address in range(5):

@@ -245,6 +245,7 @@ YEAR = (
 """What is typed in a year, mistakes too, and how each ends."""
 
 
+@pytest.mark.slow
 def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> None:
     enrol(home)
     [entry] = json.loads(typed(home, "outbox", "list", "--json").stdout)["entries"]

@@ -19,8 +19,9 @@ from tests.support.pupil_changes import at_work
 from tests.support.rest import at_rest
 from tests.support.shares import NUMBER
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_a_new_record_of_a_busy_log_is_verified_and_proven(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -43,7 +44,6 @@ def test_a_new_record_of_a_busy_log_is_verified_and_proven(
     clerk.type("verify", tmp_path / "proof", "--ledger", district.invitation, "--level", "leaf")
 
 
-@pytest.mark.slow
 def test_a_new_key_is_told_when_another_agency_will_know_it(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -57,6 +57,8 @@ from tests.support.memory_ledger import key, portfolio_of, record, seed
 from tests.support.operator_commands import accept
 from tests.support.rest import at_rest
 
+pytestmark = pytest.mark.slow
+
 Result = TypeVar("Result")
 OLD, SCHOOLS, RECIPIENTS = "school-7", ("school-8", "school-9"), ("north", "south")
 TODAY = datetime.datetime.now(datetime.UTC).date()
@@ -288,7 +290,6 @@ def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(tow
     assert mother.do("see")["records"] == before and mother.do("see")["looks"] == []
 
 
-@pytest.mark.slow
 def test_what_rests_on_a_stolen_key_ends_with_it(town: SchoolDistrict) -> None:
     """The slip that the thief confirmed ends, with its consents and the forms that the thief confirmed."""
     mother = town.opened_slip(OLD, "anna7")
@@ -308,7 +309,6 @@ def test_what_rests_on_a_stolen_key_ends_with_it(town: SchoolDistrict) -> None:
     assert [is_shared(mother, consent) for consent in consents] == [True, False, False]
 
 
-@pytest.mark.slow
 def test_what_a_barred_parent_shared_ends_with_the_slip(town: SchoolDistrict) -> None:
     """One clerk ends the slip when a court has decided; what the other parent shares stays."""
     mother, father = town.opened_slip(OLD, "anna7"), town.opened_slip(OLD, "anna7", "boris7")
@@ -359,7 +359,6 @@ def days_of_destruction(parent: Caller) -> list[str]:
 
 
 @pytest.mark.parametrize("spent", ["printed", "first digits"])
-@pytest.mark.slow
 def test_no_parent_takes_the_others_place_with_a_spent_key(town: SchoolDistrict, spent: str) -> None:
     """The father has seen the mother's paper, or the digits that she has changed since."""
     printed = SigningKey(os.urandom(32))
@@ -548,7 +547,6 @@ def live_in(
     return found
 
 
-@pytest.mark.slow
 def test_those_who_stay_behind_do_not_hear_where_the_child_is(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

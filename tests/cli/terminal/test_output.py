@@ -283,6 +283,7 @@ def test_progress_is_not_shown_where_there_is_no_terminal() -> None:
 COMMANDS = {path: found for path, found in all_commands().items() if not isinstance(found, click.Group)}
 
 
+@pytest.mark.slow
 def test_the_short_option_shows_the_help_of_every_command_and_group() -> None:
     for path in ("", *all_commands()):
         result = CliRunner().invoke(pledger, [*path.split(), "-h"])
@@ -314,6 +315,7 @@ def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:
     assert re.findall("pledger .*", result.stdout) == re.findall("pledger .*", russian)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [

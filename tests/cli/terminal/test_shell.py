@@ -19,6 +19,8 @@ from tests.support.source_texts import ROOT, trees, walk
 from tests.support.staff_workspace import connected
 from tools import texts
 
+pytestmark = pytest.mark.slow
+
 DEADLINE_S = 60
 
 
@@ -74,7 +76,6 @@ def read_some(descriptor: int) -> bytes:
         return b""
 
 
-@pytest.mark.slow
 def test_an_error_is_red_on_a_terminal_and_plain_with_no_color(folder: Path) -> None:
     """Any value of NO_COLOR counts, except the empty value."""
     assert b"\x1b[" in on_terminal(folder)
@@ -83,7 +84,6 @@ def test_an_error_is_red_on_a_terminal_and_plain_with_no_color(folder: Path) -> 
     assert b"\x1b" not in on_terminal(folder, NO_COLOR="0")
 
 
-@pytest.mark.slow
 def test_where_there_is_no_terminal_nothing_is_coloured(folder: Path) -> None:
     forced = {"FORCE_COLOR": "1", "CLICOLOR_FORCE": "1"}
     for words, more in (([], forced), (["--help"], forced), (["nonsense"], forced), (["nonsense"], {})):
@@ -107,7 +107,6 @@ ASKING = {"prompt", "confirm", "getchar", "pause", "input", "getpass", "Prompt",
 """What asks a person, in click, rich, Python and ``cli/terminal/output``."""
 
 
-@pytest.mark.slow
 def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
     asked: set[str] = set()
     for path, tree in trees().items():
@@ -132,7 +131,6 @@ def test_no_option_asks_for_itself() -> None:
     ]
 
 
-@pytest.mark.slow
 def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """The demo is left out, because its keys have no passphrase."""
     asking = {"take_passphrase", "open_session", "_made", "_sign_and_submit", "read_root_key"}
@@ -151,7 +149,6 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
             )
 
 
-@pytest.mark.slow
 def test_without_a_terminal_a_command_ends_instead_of_asking(folder: Path, tmp_path: Path) -> None:
     """Standard input stays open and silent."""
     connected(tmp_path / "home", World())

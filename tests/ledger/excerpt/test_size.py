@@ -14,6 +14,8 @@ from tests.support.cut_files import excerpt_of
 from tests.support.forked_logs import work
 from tests.support.memory_ledger import DAY, MemorySource, World
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("agencies", "bytes_max"), [(3, 30_000), (89, 200_000)])
 def test_the_cards_and_two_excerpts_are_small(agencies: int, bytes_max: int) -> None:

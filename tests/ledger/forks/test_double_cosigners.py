@@ -16,6 +16,8 @@ from tests.support.forked_logs import MemoryBranch
 from tests.support.ledger_files import pinned, tree
 from tests.support.memory_ledger import Log, key
 
+pytestmark = pytest.mark.slow
+
 ALL = ("centre", "district", "sport")
 
 

@@ -71,6 +71,7 @@ def proved(ours: SignedHistory, theirs: SignedHistory) -> bytes:
     return raw
 
 
+@pytest.mark.slow
 @given(st.integers(0, 700), st.integers(1, 700), st.integers(0, 700))
 def test_evidence_exists_exactly_where_histories_part(shared: int, ours: int, theirs: int) -> None:
     """The evidence names the first leaf that differs; a prefix of a history is no fork."""

@@ -247,6 +247,7 @@ def test_a_new_quorum_that_the_old_version_does_not_confirm_certifies_nothing() 
     assert not is_certified(log, ["centre", "district", "sport", "port"])
 
 
+@pytest.mark.slow
 def test_without_the_transition_in_hand_nothing_later_is_certified() -> None:
     world = replaced()
     log = world.logs["centre"]
@@ -313,6 +314,7 @@ def test_a_version_that_drops_agencies_and_changes_a_root_key_needs_the_old_quor
     )
 
 
+@pytest.mark.slow
 def test_a_version_cannot_be_skipped_by_adopting_once_more() -> None:
     """Without a certified note in between, the quorum of every version since the last such note is needed."""
     world = world_of()
@@ -383,6 +385,7 @@ def test_whatever_order_the_notes_come_in_they_certify_the_same() -> None:
 # The verifier
 
 
+@pytest.mark.slow
 def test_a_missing_transition_is_named_by_the_verifier() -> None:
     world = replaced()
     log = world.logs["centre"]
@@ -473,6 +476,7 @@ def test_nothing_is_certified_behind_an_adopt_of_an_unknown_roster() -> None:
     assert lines["sport"].certified_size == 0
 
 
+@pytest.mark.slow
 def test_an_ended_log_is_certified_up_to_its_end() -> None:
     world = world_of()
     log = world.logs["port"]

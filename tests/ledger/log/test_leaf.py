@@ -39,6 +39,7 @@ def test_a_leaf_has_these_bytes_and_this_hash() -> None:
     assert (leaf.prev, leaf.received_hour, leaf.day) == (b"\x33" * 32, 496_800, 20_700)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make", [public, lambda: parse_leaf(pack(VALUES))])
 def test_a_spoiled_leaf_is_refused_or_another_leaf(make: Any) -> None:
     whole = make()

@@ -301,6 +301,7 @@ def test_a_cosigned_second_history_is_convicted_and_certifies_nothing() -> None:
     assert at_level(log, certified_receipt(twin, AGENCIES)) == ("incomplete", 0, ["log.level", "log.forked"])
 
 
+@pytest.mark.slow
 def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> None:
     log = pinned()
     world = log.world

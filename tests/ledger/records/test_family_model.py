@@ -19,10 +19,12 @@ from tests.ledger.records.family_model import (
     search,
 )
 
+pytestmark = pytest.mark.slow
+
 ALONE = "the father alone has the mark destroyed"
 
 
-@pytest.mark.parametrize("depth", [4, pytest.param(6, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("depth", [4, 6])
 def test_no_parent_gets_the_others_rights(depth: int) -> None:
     assert search(depth) == {}
 
@@ -45,7 +47,6 @@ def test_the_rules_refuse_a_spent_key_without_the_nodes_index() -> None:
     assert choose_key(state, FATHER, "his new digits") is not None
 
 
-@pytest.mark.slow
 def test_a_spent_key_is_found_if_it_decides_the_slip(monkeypatch: pytest.MonkeyPatch) -> None:
     """The rules take a key twice here, and a request belongs to the slip that had its key first."""
 

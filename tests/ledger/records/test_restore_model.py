@@ -7,10 +7,12 @@ import pytest
 from ledger.records import wishes
 from tests.ledger.records.restore_model import Fixes, search
 
+pytestmark = pytest.mark.slow
+
 RIGHT = "both have it destroyed"
 
 
-@pytest.mark.parametrize("depth", [6, pytest.param(10, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("depth", [6, 10])
 def test_a_restore_harms_nobody_and_both_parents_can_still_erase(depth: int) -> None:
     assert search(depth, Fixes()).keys() == {RIGHT}
 

@@ -87,6 +87,7 @@ def test_every_change_of_a_checkpoints_text_shows() -> None:
         assert parse_checkpoint(text) not in accepted(as_text(parse_checkpoint), spoiled(text.encode()))
 
 
+@pytest.mark.slow
 def test_no_changed_signed_checkpoint_opens() -> None:
     data = sign_checkpoint(SAMPLE, KEY)
     assert open_checkpoint(data, VERIFIER)[0] == SAMPLE

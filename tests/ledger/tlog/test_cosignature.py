@@ -76,6 +76,7 @@ def test_no_changed_cosignature_line_verifies() -> None:
     assert parse_line(LINE) not in accepted(as_text(parse_line), spoiled(LINE.encode()))
 
 
+@pytest.mark.slow
 def test_no_changed_checkpoint_is_cosigned() -> None:
     for text in (TEXT, TEXT + "extension\n"):
         check = as_text(

@@ -77,6 +77,7 @@ def test_the_proofs_of_a_published_witness_run() -> None:
         check_consistency(old, new, proof, roots[old], roots[new])
 
 
+@pytest.mark.slow
 def test_every_proof_of_small_trees_is_the_rfcs_and_holds() -> None:
     leaves = leaf_hashes(40)
     tree = MemoryTree(leaves)
@@ -93,6 +94,7 @@ def test_every_proof_of_small_trees_is_the_rfcs_and_holds() -> None:
             check_consistency(old, size, proof, roots[old], roots[size])
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_proofs_across_tiles_are_the_rfcs(big: MemoryTree, data: st.DataObject) -> None:
     size = data.draw(st.integers(1, 70_000) | st.sampled_from(SIZES))

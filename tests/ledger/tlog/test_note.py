@@ -122,6 +122,7 @@ def test_every_change_of_a_note_with_one_signature_is_refused() -> None:
     assert accepted(lambda data: check_note(parse_note(data), [verifier]), spoiled(C2SP_NOTE)) == []
 
 
+@pytest.mark.slow
 def test_every_change_of_a_note_is_seen_by_its_reader() -> None:
     read = parse_note(GO_NOTE)
     assert read not in accepted(parse_note, spoiled(GO_NOTE))

@@ -46,11 +46,13 @@ def test_the_published_proof_is_what_we_make() -> None:
     assert format_proof(TlogProof(extra=None, index=4, hashes=hashes, checkpoint=checkpoint)) == PUBLISHED
 
 
+@pytest.mark.slow
 def test_every_change_of_a_proof_shows() -> None:
     for data in (PUBLISHED, format_proof(RECEIPT)):
         assert parse_proof(data) not in accepted(parse_proof, spoiled(data))
 
 
+@pytest.mark.slow
 def test_no_changed_proof_proves() -> None:
     """Only the lines of unknown keys may change, because nothing authenticates them."""
     witness_line = PUBLISHED.index("— witness".encode())

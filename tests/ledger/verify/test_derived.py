@@ -15,6 +15,8 @@ from tests.support.hash_tiles import TileFold
 from tests.support.memory_ledger import MemorySource, World
 from tests.support.merkle_trees import MemoryTree
 
+pytestmark = pytest.mark.slow
+
 WORLD = World(("sport",))
 fill(WORLD.logs["sport"], 520)
 TREE = WORLD.tree()

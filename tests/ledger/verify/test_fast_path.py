@@ -26,6 +26,8 @@ from tests.support.big_log import OPENED, fill, plain_log
 from tests.support.forked_logs import forked, reopened
 from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, record, seed
 
+pytestmark = pytest.mark.slow
+
 LOG = plain_log(30)
 RAWS = LOG.leaves[OPENED:]
 BEFORE = extend(LOG.first, LOG.leaves[:OPENED], lambda _: False)[0]
@@ -112,7 +114,6 @@ def test_the_fast_path_checks_author_days_hour_ledger_and_agency(
     assert (not judged.violations) == is_good == (quick(BEFORE, [raw]) is not None)
 
 
-@pytest.mark.slow
 def test_the_report_does_not_rest_on_who_judges(monkeypatch: pytest.MonkeyPatch) -> None:
     """A single thread, all cores and the full check alone give the same report."""
     log = plain_log(520)

@@ -214,6 +214,7 @@ def test_a_name_given_twice_is_refused() -> None:
     assert codes(report) == ["tree.name"]
 
 
+@pytest.mark.slow
 def test_deep_and_many_names_are_bounded() -> None:
     deep = verify(ListedSource(TREE, [*TREE, "a/" * 50_000 + "b"]), WORLD.ledger_id)
     assert deep.verdict == "verified" and len(deep.warnings[0]) < 300
@@ -361,6 +362,7 @@ def test_every_entry_of_a_long_log_is_named_when_it_is_changed() -> None:
         assert report.problems[0].index == index
 
 
+@pytest.mark.slow
 def test_a_thousand_missing_files_do_not_hide_a_false_one() -> None:
     """The number of problems is bounded, but a failure never becomes incomplete."""
     world = World(("sport",), record_schema=small_schema())
@@ -558,6 +560,7 @@ def test_a_byte_changed_in_a_cosigned_checkpoint_is_never_the_same_report() -> N
         assert report.verdict == "failed" or report.warnings
 
 
+@pytest.mark.slow
 def test_post_quantum_lines_of_89_agencies_change_no_verdict() -> None:
     """An ML-DSA-44 cosignature has a key id of 4 bytes, a time of 8, and a signature of 2,420."""
     line = f"— test/sport/witness {base64.b64encode(bytes(4 + 8 + 2420)).decode()}\n".encode()
@@ -628,6 +631,7 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
         assert ended in report.warnings
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_false", [False, True])
 def test_false_leaves_behind_the_end_of_a_log_hide_nothing(*, is_false: bool) -> None:
     world = World()
@@ -643,6 +647,7 @@ def test_false_leaves_behind_the_end_of_a_log_hide_nothing(*, is_false: bool) ->
     assert verify(MemorySource(files), world.ledger_id).verdict == ("failed" if is_false else "verified")
 
 
+@pytest.mark.slow
 def test_a_bundle_whose_first_answer_is_lost_is_asked_for_again() -> None:
     lost = iter(["log/sport/1/tile/entries/001"])
 

@@ -37,6 +37,8 @@ from tests.support.memory_ledger import Files, Log, MemorySource, World
 from tests.support.record_proofs import RECORDS, shown, verify_proof
 from tests.support.roster_versions import small_schema
 
+pytestmark = pytest.mark.slow
+
 
 def headline(files: Files, log: Log) -> str:
     return judge(files, log).headline

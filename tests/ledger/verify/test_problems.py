@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ledger.verify.ledger import audit
 from ledger.verify.report import PROBLEMS_MAX
 from tests.support.memory_ledger import MemorySource, World
+
+pytestmark = pytest.mark.slow
 
 
 def test_unlisted_problems_get_one_warning_however_often_the_problems_are_asked_for() -> None:

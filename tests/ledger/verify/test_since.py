@@ -71,6 +71,7 @@ def test_a_fork_does_not_end_by_deleting_its_files(proof: str) -> None:
     assert ("log.forked", "owner") in problems(one.world.ledger_id, before, tree(one))
 
 
+@pytest.mark.slow
 def test_a_second_future_of_the_roster_is_caught() -> None:
     first, second = World(), World()
     first.next_roster(first.root_names, last_write_day=30_000)
@@ -78,6 +79,7 @@ def test_a_second_future_of_the_roster_is_caught() -> None:
     assert problems(first.ledger_id, first.tree(), second.tree()) == [("roster.chain", "bundle")]
 
 
+@pytest.mark.slow
 def test_all_that_was_added_is_named() -> None:
     world = World()
     old, log = audit(MemorySource(world.tree()), world.ledger_id), world.logs["sport"]

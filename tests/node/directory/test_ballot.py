@@ -47,6 +47,7 @@ def test_a_ballot_ends_with_the_next_version(tmp_path: Path) -> None:
     assert load_ballot(tmp_path, [FIRST, roster(names(6), follows=FIRST)]) is None
 
 
+@pytest.mark.slow
 def test_a_rival_without_a_quorum_is_no_evidence(tmp_path: Path) -> None:
     rosters = Rosters(found_agencies(tmp_path, names(4))["a1"].config())
     schema = rosters[0].record_schema_json

@@ -226,6 +226,7 @@ def test_many_networks_fit_on_one_line(count: int) -> None:
     assert list(map(str, parse_config(text.encode(), Path("/srv")).networks)) == networks
 
 
+@pytest.mark.slow
 @settings(max_examples=3 * settings.default.max_examples)
 @given(st.binary(max_size=200) | st.text(max_size=200).map(lambda text: text.encode(errors="replace")))
 def test_noise_is_malformed_and_nothing_else(raw: bytes) -> None:

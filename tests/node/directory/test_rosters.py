@@ -15,6 +15,8 @@ from node.directory.rosters import RIVALS_DIRECTORY, Rosters, SignedRoster, save
 from tests.support.agencies import found_agencies
 from tests.support.roster_versions import names, roster, sign
 
+pytestmark = pytest.mark.slow
+
 
 def call_two_agencies_alike(value: dict[str, Any]) -> None:
     value["agencies"][-1]["title"] = value["agencies"][0]["title"]

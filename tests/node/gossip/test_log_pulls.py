@@ -16,6 +16,8 @@ from tests.support.remedies import ending
 from tests.support.served_files import answer_from
 from tests.support.virtual_network import Net
 
+pytestmark = pytest.mark.slow
+
 DISTRICT = Origin("test", "district")
 
 

@@ -21,6 +21,8 @@ from tests.support.memory_ledger import HOUR, key
 from tests.support.remedies import ending
 from tests.support.virtual_network import Net, net_of
 
+pytestmark = pytest.mark.slow
+
 NEW = "http://new.example"
 
 
@@ -61,7 +63,6 @@ def offer(net: Net, by: str = "root", **changes: Any) -> None:
     assert net.run(net.peers["sport"].service.answer(request)).status == 200
 
 
-@pytest.mark.slow
 def test_the_peers_learn_a_new_address_although_the_old_one_is_dead(net: Net) -> None:
     move(net)
     net.wait_for(lambda: has_all(net), 10)
@@ -82,7 +83,6 @@ def test_an_offered_card_adds_an_address_only_if_it_is_signed_and_the_newest(net
     assert peers.node_key("district") == node_key
 
 
-@pytest.mark.slow
 def test_the_doctor_names_a_peer_that_does_not_take_the_card_and_the_line_that_helps(net: Net) -> None:
     carry = net.carry
 

@@ -49,6 +49,8 @@ from tests.support.forking_nodes import (
 from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.virtual_network import Net
 
+pytestmark = pytest.mark.slow
+
 ROOT = SigningKey(seed(f"{OWNER} root"))
 LOG_KEY = key(f"{OWNER} log")
 
@@ -118,7 +120,6 @@ def has_heard_witnesses(net: Net) -> bool:
     )
 
 
-@pytest.mark.slow
 def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(net: Net) -> None:
     """The node names the broken rule and moves nothing."""
     agency = net.agencies[OWNER]
@@ -156,7 +157,6 @@ def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> Non
     net.wait_for(lambda: certified(net, SECOND), 240)
 
 
-@pytest.mark.slow
 def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> None:
     """A new era must keep the cosigned entries, and the restored database knows nothing of them."""
     fork_by_restoring(net)
@@ -189,7 +189,6 @@ def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
         node.eras.open_era(entry)
 
 
-@pytest.mark.slow
 def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_path: Path) -> None:
     """The owner forces the era open, and the closed branch shows that the lists are false."""
     fork_by_restoring(net)
@@ -208,7 +207,6 @@ def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_p
         assert "reconcile.lists" in {problem.code for problem in report.problems}
 
 
-@pytest.mark.slow
 def test_an_era_that_keeps_less_than_witnesses_cosigned_is_not_certified(net: Net) -> None:
     """An old backup opens an era without asking anybody."""
     fork_by_restoring(net, new=0)
@@ -258,7 +256,6 @@ def test_a_fork_at_index_0_is_caught(net: Net) -> None:
     assert all(net.peers[name].node.own.waiting is None for name in ("centre", "sport"))
 
 
-@pytest.mark.slow
 def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
     """After the repair the old log key can sign for ever, but each node keeps a bounded amount."""
     fork_by_restoring(net)
@@ -284,7 +281,6 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
     net.wait_for(lambda: certified(net, SECOND), 240)
 
 
-@pytest.mark.slow
 def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
     net: Net, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -59,6 +59,7 @@ def border(school: School, parent: Parent) -> Border:
     return Border(school, parent)
 
 
+@pytest.mark.slow
 def test_a_result_stays_if_it_was_logged_before_the_leaving_and_is_dated_no_later(border: Border) -> None:
     """A link that was made before follows the same rule."""
     before, same_day, after = border.win("Before", 3), border.win("Same day", 2), border.win("After", 1)
@@ -116,6 +117,7 @@ def test_two_of_the_school_uncover_nothing_by_destroying_the_leaving(border: Bor
     assert border.shown(late) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["entered_in_error", "misfiled"])
 def test_saved_files_name_no_later_club(border: Border, reason: str) -> None:
     win = border.win("After", 1)

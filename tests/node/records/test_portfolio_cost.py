@@ -35,6 +35,8 @@ from tests.support.school import (
 from tests.support.staff_requests import HOUR_MS, NOW_MS
 from tests.support.work import Work, steep, steps_by_function
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def schools() -> Iterator[list[School]]:
@@ -44,7 +46,6 @@ def schools() -> Iterator[list[School]]:
         school.node.close()
 
 
-@pytest.mark.slow
 def test_the_work_grows_with_the_portfolio_and_not_with_its_square(
     tmp_path: Path, schools: list[School], era: Era
 ) -> None:

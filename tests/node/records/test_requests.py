@@ -232,6 +232,7 @@ def test_a_record_of_padding_or_a_leaf_hash_is_unknown(local: LocalAgency) -> No
 # who may ask
 
 
+@pytest.mark.slow
 def test_the_same_request_twice_is_answered_once(local: LocalAgency) -> None:
     """A replay learns nothing and leaves no second access record, also after a restart."""
     request = local.person().sign(Read(record=ANNA[2].hash))
@@ -388,6 +389,7 @@ def test_a_malformed_answer_is_told_as_that(local: LocalAgency) -> None:
         assert isinstance(caught.value, Malformed)
 
 
+@pytest.mark.slow
 def test_over_http_check_read_and_refusals_are_the_same(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path)["district"]
     nodes.serve(agency)

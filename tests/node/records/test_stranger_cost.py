@@ -20,6 +20,8 @@ from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, OfficeStaff, Parent, School, slip_of
 from tests.support.work import steps_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _in_each_era(school: School, era: Era) -> None:

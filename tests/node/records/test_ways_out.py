@@ -15,6 +15,8 @@ from tests.support.memory_ledger import record
 from tests.support.school import Staff
 from tests.support.shares import SharingLedger
 
+pytestmark = pytest.mark.slow
+
 PHYSICS = mark("anna", "physics", number=4)
 Look = Callable[[], bool]
 """Returns whether the mark in physics is shown now."""

@@ -30,6 +30,8 @@ from tests.support.memory_ledger import HOUR, key
 from tests.support.stored_leaves import make_leaf
 from tests.support.witness_nodes import NOW_S, WitnessNodes, cosign_newest, ledger, names_on, rotate
 
+pytestmark = pytest.mark.slow
+
 FOUR = ("district", "sport", "centre", "north")
 ORIGIN = "test/district/1"
 
@@ -385,7 +387,6 @@ def test_the_first_checkpoint_under_a_roster_version_is_kept(tmp_path: Path) -> 
         assert store.transition("a/b/1", 2) == b"first" and store.transition("a/b/1", 3) is None
 
 
-@pytest.mark.slow
 def test_a_checkpoint_shows_fifteen_cosignatures_this_nodes_first(tmp_path: Path) -> None:
     """C2SP readers must accept only sixteen lines, so the lines of this node and the owner come first."""
     names = tuple(f"a{number:02}" for number in range(18))

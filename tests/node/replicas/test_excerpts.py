@@ -6,6 +6,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pytest
+
 from ledger.excerpt.form import Question, format_message, parse_excerpt
 from ledger.origin import Place
 from ledger.verify.trust import trust_in_own
@@ -17,6 +19,8 @@ from tests.support.eras import Era
 from tests.support.memory_ledger import MemorySource
 from tests.support.region import Region
 from tests.support.virtual_network import net_of
+
+pytestmark = pytest.mark.slow
 
 SETTLING_S = 20
 """Virtual seconds in which three nodes copy and certify a log."""

@@ -49,12 +49,13 @@ from tests.support.forking_nodes import (
 from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.virtual_network import Lie, Net, net_of
 
+pytestmark = pytest.mark.slow
+
 THREE = ("centre", "district", "sport")
 FOUR = (*THREE, "youth")
 LOG_KEY = key(f"{OWNER} log")
 
 
-@pytest.mark.slow
 def test_a_restored_backup_that_goes_on_is_caught_and_mended(net: Net, tmp_path: Path) -> None:
     """All nodes keep small evidence, and the new era has each entry once and is certified."""
     kept, made = fork_by_restoring(net)
@@ -110,7 +111,6 @@ def heads_at(net: Net, name: str) -> set[Head]:
     return {branch.head for branch in net.peers[name].node.stores.histories.of_era(FIRST)}
 
 
-@pytest.mark.slow
 def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tmp_path: Path) -> None:
     """Each node fetches the other branch, and a third node learns both branches from either node."""
     with net_of(tmp_path, *FOUR) as net:
@@ -125,7 +125,6 @@ def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tm
         assert net.peers["youth"].node.replicas.forks.is_forked(FIRST)
 
 
-@pytest.mark.slow
 def test_a_relay_that_withholds_a_branch_withholds_no_evidence_for_long(tmp_path: Path) -> None:
     """The evidence alone shows the fork, and another peer gives the branch."""
     with net_of(tmp_path, *FOUR) as net:
@@ -149,7 +148,6 @@ def _without_branches(request: Request, honest: Response) -> Response:
     return replace(honest, body=format_names([]))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["noise", "of a stranger's key", "of an honest log's notes"])
 def test_false_evidence_stops_nobody(net: Net, name: str) -> None:
     """Evidence is checked before it is stored."""
@@ -199,7 +197,6 @@ def _showing(piece: bytes) -> Lie:
     return lie
 
 
-@pytest.mark.slow
 def test_a_flood_of_evidence_is_kept_within_its_bound(net: Net) -> None:
     """A thief can sign for ever, and every node keeps the same 64 pieces."""
     start_certified(net)
@@ -296,7 +293,6 @@ def test_a_note_that_a_relay_made_look_unexplained_is_explained_by_its_leaves(ne
     )
 
 
-@pytest.mark.slow
 def test_a_peer_that_holds_less_of_a_branch_is_not_asked_again_and_again(net: Net) -> None:
     """The peer's branch has grown here since, so asking brings nothing new."""
     start_certified(net)
@@ -324,7 +320,6 @@ def test_a_peer_that_holds_less_of_a_branch_is_not_asked_again_and_again(net: Ne
     assert len(owner.asked) < 60
 
 
-@pytest.mark.slow
 def test_a_copy_goes_on_although_its_history_is_only_a_branch_elsewhere(tmp_path: Path) -> None:
     with net_of(tmp_path, *FOUR) as net:
         views(net, [("centre", "youth"), ("sport",)])
@@ -336,7 +331,6 @@ def test_a_copy_goes_on_although_its_history_is_only_a_branch_elsewhere(tmp_path
         net.wait_for(lambda: heads_at(net, "centre") == heads_at(net, "sport"), 120)
 
 
-@pytest.mark.slow
 def test_a_dossier_shows_a_fork_and_a_third_node_gets_the_same_evidence(tmp_path: Path) -> None:
     with net_of(tmp_path, *FOUR) as net:
         views(net)
@@ -352,7 +346,6 @@ def test_a_dossier_shows_a_fork_and_a_third_node_gets_the_same_evidence(tmp_path
         assert youth.replicas.forks.evidence.pieces(str(FIRST)) == pieces
 
 
-@pytest.mark.slow
 def test_a_branch_that_surfaces_after_the_repair_stops_nobody(tmp_path: Path) -> None:
     """The late entry is appended automatically, and the log goes on."""
     with net_of(tmp_path, *FOUR) as net:
@@ -362,7 +355,6 @@ def test_a_branch_that_surfaces_after_the_repair_stops_nobody(tmp_path: Path) ->
         net.wait_for(lambda: node.own.sequencer.find(hidden.entry.header.entry_id) is not None, 30)
 
 
-@pytest.mark.slow
 def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tmp_path: Path) -> None:
     """The owner's own witness cosigned the closed branch, and yields once others cosign the new era."""
     with net_of(tmp_path, *FOUR) as net:
@@ -392,7 +384,6 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
         assert net.peers[OWNER].node.witnessing.witness.latest(str(SECOND)).size > 0
 
 
-@pytest.mark.slow
 def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     """A thief of the root key closes a branch and moves an entry less."""
     _, made = fork_by_restoring(net)
@@ -413,7 +404,6 @@ def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made
 
 
-@pytest.mark.slow
 def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
     """Two nodes are shown openings with different log keys, and then compare them."""
     start_certified(net)
@@ -471,7 +461,6 @@ def test_the_head_list_changes_when_one_unexplained_note_replaces_another(net: N
     assert marks[0] == 0 and len(set(marks)) == 3
 
 
-@pytest.mark.slow
 def test_a_card_on_any_branch_counts(net: Net) -> None:
     """Other agencies pin the card that they met first, and their logs must still be certified."""
     net.start_all()

@@ -350,6 +350,7 @@ def test_two_histories_of_one_size_are_named(copy: ReplicaUnderTest) -> None:
     assert other.state.tree.root().hex() in str(caught.value)
 
 
+@pytest.mark.slow
 def test_endless_answers_end(copy: ReplicaUnderTest) -> None:
     """A dishonest owner signs a log of 2^40 entries."""
     log = grown(300)
@@ -416,6 +417,7 @@ def test_noise_is_refused_as_an_error_of_ours(
         assert copy.content() == before
 
 
+@pytest.mark.slow
 def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: ReplicaUnderTest) -> None:
     copy.ask(peer_of(grown(3)))
     before, files = copy.content(), grown(6).files()

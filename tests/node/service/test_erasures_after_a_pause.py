@@ -9,6 +9,8 @@ import pytest
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 from tests.support.virtual_network import Peer, net_of
 
+pytestmark = pytest.mark.slow
+
 TODAY, DAY_S = NOW_MS // MS_PER_DAY, 86_400
 
 
@@ -34,7 +36,6 @@ def test_a_machine_that_slept_for_a_week_postpones_erasures(tmp_path: Path) -> N
         assert not is_due(net.peers["district"])
 
 
-@pytest.mark.slow
 def test_a_clock_that_was_behind_postpones_erasures(tmp_path: Path) -> None:
     """While the clock is a year behind, each undo is refused. It is corrected without a restart."""
     with net_of(tmp_path, "district", "sport") as net:
@@ -53,7 +54,6 @@ def test_a_clock_that_was_behind_postpones_erasures(tmp_path: Path) -> None:
         assert not district.node.own.waiting and not is_due(district)
 
 
-@pytest.mark.slow
 def test_a_node_that_starts_before_its_peer_each_morning_erases(tmp_path: Path) -> None:
     """It takes requests for ten hours each day, and is never off for a day."""
     with net_of(tmp_path, "district", "sport") as net:

@@ -177,6 +177,7 @@ def test_nothing_is_green_while_a_clerk_is_refused(server: Server, accident: Cau
     assert server.get("/healthz").status == 200
 
 
+@pytest.mark.slow
 def test_a_node_on_replaced_files_gives_no_receipt_and_is_not_taken_for_a_copy(server: Server) -> None:
     replace_data(server)
     [finding] = ask("node", "doctor", "--dir", server.agency.directory, code=3)["findings"]

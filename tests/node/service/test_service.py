@@ -27,6 +27,8 @@ from tests.support.roster_versions import roster, sign
 from tests.support.unforeseen import SECRET, break_function
 from tests.support.virtual_network import Net, Peer
 
+pytestmark = pytest.mark.slow
+
 Counts = dict[Work, int]
 
 

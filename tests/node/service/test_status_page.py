@@ -18,6 +18,8 @@ from pledger.protocol.messages import Request
 from tests.support.forking_nodes import FIRST, OWNER, SECOND, certified, enrol, fork_by_restoring, mend
 from tests.support.virtual_network import Net, Peer, net_of
 
+pytestmark = pytest.mark.slow
+
 
 class PageParser(HTMLParser):
     """Collects the text and the tags of a page, and checks that each tag is closed."""
@@ -103,7 +105,6 @@ def test_each_reason_for_a_repair_has_words() -> None:
     assert REASON_TEXTS.keys() == set(events.REASONS)
 
 
-@pytest.mark.slow
 def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
     """A node that only heard of the fork links to the evidence too."""
     with net_of(tmp_path, "district", "sport", "centre") as net:
@@ -119,7 +120,6 @@ def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
         assert net.run(other.service.answer(Request(method="GET", path=place))).status == 200
 
 
-@pytest.mark.slow
 def test_a_repair_is_drawn_as_planned_and_then_as_published(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         fork_by_restoring(net)
@@ -139,7 +139,6 @@ def test_a_repair_is_drawn_as_planned_and_then_as_published(tmp_path: Path) -> N
         assert re.search(newest, look(owner, "/status/ru")[0])
 
 
-@pytest.mark.slow
 def test_the_page_links_the_other_nodes_and_says_which_answer(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         peer = settled(net)

@@ -15,8 +15,10 @@ from node.store.database import Schema
 from tests.support.agencies import Agency, found_agencies, mark
 from tests.support.staff_requests import take
 
+pytestmark = pytest.mark.slow
 
-@pytest.fixture(params=["files", pytest.param("server", marks=pytest.mark.slow)])
+
+@pytest.fixture(params=["files", "server"])
 def agency(request: pytest.FixtureRequest, tmp_path: Path) -> Agency:
     made = found_agencies(tmp_path)["district"]
     if request.param == "server":

@@ -24,6 +24,8 @@ from tests.support.hostile_trees import alone, line_of
 from tests.support.memory_ledger import Log
 from tests.support.work import Work, steep
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[SqliteDatabase]:
@@ -59,7 +61,6 @@ def test_stored_grants_give_the_same_rights_as_when_they_were_judged(database: S
     assert stored(database, log, 0).state(log.origin).authority == log.state.authority
 
 
-@pytest.mark.slow
 def test_a_node_starts_with_twice_the_eras_in_twice_the_time(tmp_path: Path) -> None:
     """An agency with some hundred eras once kept every other node from starting for an hour."""
 
@@ -77,7 +78,6 @@ def test_a_node_starts_with_twice_the_eras_in_twice_the_time(tmp_path: Path) -> 
     assert steep(task, 15) == {}
 
 
-@pytest.mark.slow
 def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> None:
     """The witness once read all cosignatures again for each era."""
 

@@ -11,6 +11,8 @@ from tests.support.distribution import run
 from tests.support.operator_commands import ask, founded
 from tests.support.source_texts import ROOT
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_changed_file_is_not_served_and_the_doctor_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -51,6 +51,7 @@ def rewrite(path: Path, value: dict[str, Any]) -> None:
     path.write_bytes(form(value))
 
 
+@pytest.mark.slow
 def test_keys_come_back_with_the_passphrase(tmp_path: Path) -> None:
     path = tmp_path / "node.keys"
     write(path, cost=keyfile.INTERACTIVE)
@@ -130,6 +131,7 @@ def test_keys_under_a_short_passphrase_from_before_still_open(
     assert read_key_file(path, "1").keys() == {*SECRETS, "node"}
 
 
+@pytest.mark.slow
 def test_a_process_that_has_opened_keys_leaves_no_core_dump(tmp_path: Path) -> None:
     """A core dump would contain the keys."""
     write(tmp_path / "node.keys")
@@ -177,6 +179,7 @@ def test_no_changed_byte_goes_unnoticed(tmp_path: Path) -> None:
                 read_key_file(path, PASSPHRASE)
 
 
+@pytest.mark.slow
 def test_a_file_cut_short_or_followed_by_more_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "node.keys"
     good = write(path)

@@ -109,6 +109,7 @@ def test_a_dossier_with_any_byte_changed_is_not_verified_or_the_same(
         assert is_unharmed(changed, world, archive, tmp_path / "d.zip"), at
 
 
+@pytest.mark.slow
 def test_a_dossier_cut_off_or_lengthened_anywhere_is_not_verified_or_the_same(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
@@ -216,6 +217,7 @@ HARMFUL: dict[str, Callable[[dict[str, bytes]], bytes]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", HARMFUL)
 def test_a_harmful_archive_is_refused_within_small_memory(
     world: World, archive: bytes, tmp_path: Path, name: str
@@ -354,6 +356,7 @@ def test_a_dossier_is_not_written_through_a_planted_link(
     assert (path.read_bytes(), victim.read_bytes()) == (archive, b"theirs")
 
 
+@pytest.mark.slow
 def test_a_dossier_is_written_with_one_member_in_memory(tmp_path: Path) -> None:
     members = ((f"{number:03}", bytes(1 << 20)) for number in range(100))
     assert peak_of(lambda: write(tmp_path / "d.zip", members)) < 5 << 20

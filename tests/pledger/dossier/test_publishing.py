@@ -36,6 +36,8 @@ from tests.support.operator_commands import ask, say
 from tests.support.rewrites import stolen_and_replaced
 from tests.support.web_pages import SilentFileServer
 
+pytestmark = pytest.mark.slow
+
 AGENCY = "sport"
 
 
@@ -47,7 +49,7 @@ def grown(entries: int) -> World:
     return made
 
 
-@pytest.fixture(params=["folder", "memory", pytest.param("s3", marks=[pytest.mark.slow, pytest.mark.s3])])
+@pytest.fixture(params=["folder", "memory", pytest.param("s3", marks=pytest.mark.s3)])
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     """Yield each kind of place for a tree: a folder, fsspec's memory, and an object store."""
     if request.param == "folder":
@@ -121,7 +123,6 @@ def test_every_place_reads_files_alike(place: str) -> None:
         source.read("log/file", bytes_max=2)
 
 
-@pytest.mark.slow
 @pytest.mark.s3
 @pytest.mark.parametrize("prefix", ["", "/tree/"])
 def test_the_manuals_commands_work_with_an_object_store(prefix: str, bucket: str, tmp_path: Path) -> None:
@@ -131,14 +132,12 @@ def test_the_manuals_commands_work_with_an_object_store(prefix: str, bucket: str
     assert (report["verdict"], report["warnings"]) == ("verified", [])
 
 
-@pytest.mark.slow
 @pytest.mark.s3
 def test_a_missing_bucket_is_created_like_a_folder(bucket: str) -> None:
     put(grown(10), f"{bucket}x/tree")
     assert judged(grown(10), f"{bucket}x/tree").verdict == "verified"
 
 
-@pytest.mark.slow
 def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
     """Checkpoints are written last, so a stop at any file leaves a tree that verifies."""
     world = grown(520)

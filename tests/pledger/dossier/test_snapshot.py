@@ -28,6 +28,8 @@ from tests.support.operator_commands import accept, answer_to, ask
 from tests.support.rest import at_rest
 from tests.support.web_pages import SilentFileServer
 
+pytestmark = pytest.mark.slow
+
 CERTIFIED = "log/district/1/checkpoint.certified"
 
 
@@ -176,7 +178,6 @@ def recording(*agencies: Agency) -> Iterator[None]:
         list(senders)
 
 
-@pytest.mark.slow
 def test_busy_nodes_verify_every_time_until_an_agency_falls_silent(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

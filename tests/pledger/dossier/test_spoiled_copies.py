@@ -6,6 +6,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from ledger.errors import LedgerError
 from ledger.forks.evidence import prove_openings
 from ledger.log.layout import PIECES_MAX
@@ -19,6 +21,8 @@ from tests.support.forked_logs import cut, dishonest, era_after, nothing, replac
 from tests.support.ledger_files import certified, codes, evidence_of, pinned, tree
 from tests.support.lying import expel
 from tests.support.memory_ledger import Files, Log, MemorySource
+
+pytestmark = pytest.mark.slow
 
 
 def copy(files: Files, log: Log, folder: Path) -> Publication:

@@ -46,6 +46,7 @@ def test_the_head_list_of_a_country_fits_8_kb() -> None:
     assert len(encode_head_list(whole(*rows))) < 8_000
 
 
+@pytest.mark.slow
 def test_agencies_with_a_thousand_eras_leave_room_for_all_others() -> None:
     """An agency with few eras is shown whole."""
     hostile = [row(f"hostile{number}", era=era) for number in range(5) for era in range(1, CARDS_MAX + 1)]
@@ -61,6 +62,7 @@ def test_what_is_encoded_is_decoded() -> None:
     assert decode_head_list(encode_head_list(head_list)) == head_list
 
 
+@pytest.mark.slow
 def test_every_flipped_byte_of_a_whole_is_refused() -> None:
     """The digest covers rows and roster, but not the clock."""
     head_list = whole(row("a"), row("b"))
@@ -144,6 +146,7 @@ def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
     assert answer is not None and len(decode_head_list(answer).rows) == 1000
 
 
+@pytest.mark.slow
 def test_changes_do_not_add_up_without_bound() -> None:
     rows = [row(f"a{number:05}") for number in range(ROWS_MAX + 1)]
     with pytest.raises(VerificationError, match="would have more than"):

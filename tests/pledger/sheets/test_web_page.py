@@ -33,6 +33,7 @@ def test_the_table_is_found_after_any_start(start: str) -> None:
     assert cells_of(start + TABLE) == CELLS
 
 
+@pytest.mark.slow
 def test_a_long_picture_hides_no_row() -> None:
     """libxml2 has a limit of 10 million characters."""
     assert cells_of(f"<html><img src='{'A' * 11_000_000}'>{TABLE}") == CELLS

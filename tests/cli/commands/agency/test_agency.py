@@ -32,6 +32,8 @@ from tests.support.operator_commands import (
 from tests.support.rest import at_rest
 from tests.support.staff_workspace import attended
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def district(tmp_path: Path) -> Agency:
@@ -66,7 +68,6 @@ def issued(agency: Agency, nodes: Nodes, *options: object) -> dict[str, Any]:
 ALL = [word for name in ("witness", "node", "system", "sealing") for word in ("--rotate", name)]
 
 
-@pytest.mark.slow
 def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nodes: Nodes) -> None:
     """The old system key stays behind the new system key, and the log verifies."""
     nodes.serve(district)
@@ -85,7 +86,6 @@ def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nod
         assert verify(HttpSource(client), district.world.ledger_id).verdict == "verified"
 
 
-@pytest.mark.slow
 def test_a_node_without_the_new_keys_refuses_their_card(district: Agency, nodes: Nodes) -> None:
     """The node would stop at its next leaf, so it asks for a restart and appends nothing."""
     node = nodes.serve(district)
@@ -97,7 +97,6 @@ def test_a_node_without_the_new_keys_refuses_their_card(district: Agency, nodes:
     assert ask("agency", "post", entry, "--dir", district.directory)["index"] == 1
 
 
-@pytest.mark.slow
 def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes: Nodes) -> None:
     """An old key file put back is noticed before anything is signed with it."""
     nodes.serve(district)
@@ -110,7 +109,6 @@ def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes
     assert "the node has not loaded the" in node.log.read_text()
 
 
-@pytest.mark.slow
 def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes: Nodes) -> None:
     """A grant before ``--void-from`` stays valid, a later grant ends, and the new registrar can grant."""
     nodes.serve(district)
@@ -128,7 +126,6 @@ def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes
         assert verify(HttpSource(client), district.world.ledger_id).verdict == "verified"
 
 
-@pytest.mark.slow
 def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: Nodes) -> None:
     """Some tasks take two keys of a school; the second key may have no right but to confirm."""
     nodes.serve(district)
@@ -142,7 +139,6 @@ def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: N
         give("another", "--school", "s\N{CYRILLIC SMALL LETTER ES}hool-1", "--kinds", "all")
 
 
-@pytest.mark.slow
 def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, nodes: Nodes) -> None:
     """Recorded entries stay valid, and new entries are refused."""
     nodes.serve(district)
@@ -158,7 +154,6 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
     assert report.verdict == "verified"
 
 
-@pytest.mark.slow
 def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agency, nodes: Nodes) -> None:
     """A stolen key ends as soon as the registrar is told so."""
     node = nodes.serve(district)
@@ -172,7 +167,6 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
     assert ask("staff", "list", "--dir", district.directory)["staff"][0]["revoked_at"] == "1:2"
 
 
-@pytest.mark.slow
 def test_old_witness_keys_are_dropped_and_old_sealing_and_system_keys_stay(
     district: Agency, nodes: Nodes
 ) -> None:
@@ -201,7 +195,6 @@ def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
         assert (district.directory / "keys" / "node.key").read_bytes() == kept
 
 
-@pytest.mark.slow
 def test_a_card_of_another_root_key_is_refused(district: Agency, nodes: Nodes, tmp_path: Path) -> None:
     nodes.serve(district)
     draft = drafted(district, "--url", "http://127.0.0.1:2")

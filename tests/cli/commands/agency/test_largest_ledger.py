@@ -33,6 +33,8 @@ from tests.support.local_node import LocalNode
 from tests.support.memory_ledger import HOUR, Log, World
 from tests.support.operator_commands import ask, public, say, write_secret
 
+pytestmark = pytest.mark.slow
+
 SHORTEST = ["".join(letters) for letters in islice(product(ascii_lowercase + digits, repeat=2), AGENCIES_MAX)]
 
 
@@ -63,7 +65,6 @@ def _opened(log: Log) -> PulledLeaves:
     return PulledLeaves(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
 
 
-@pytest.mark.slow
 def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: Path) -> None:
     """The ids are as short as possible, so a map of all agencies has many items for its bytes."""
     agency = _found(tmp_path)

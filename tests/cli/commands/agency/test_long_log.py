@@ -31,6 +31,8 @@ from tests.support.operator_commands import accept, ask, founded, say
 from tests.support.rest import wait_published
 from tools.bench import filled
 
+pytestmark = pytest.mark.slow
+
 LAST_DAY = date.today() + timedelta(days=100)
 RIGHTS = ("--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield")
 
@@ -101,7 +103,6 @@ def fetched_by_commands(agency: Agency, folder: Path) -> dict[str, tuple[int, in
         return costs | {name: cost(lambda words=words: ask(*words)) for name, words in commands.items()}  # type: ignore[misc]
 
 
-@pytest.mark.slow
 def test_no_command_fetches_more_from_a_longer_log(tmp_path: Path, nodes: Nodes, era: Era) -> None:
     """Both logs end equally far into a bundle. Only proofs grow, by a few hashes."""
     agencies: dict[Path, Agency] = {}
@@ -122,7 +123,6 @@ def test_an_old_copy_of_the_database_hides_no_revocation(tmp_path: Path, nodes: 
     assert [row["revoked_at"] for row in ask("staff", "list", "--dir", copy)["staff"]] == ["1:3"]
 
 
-@pytest.mark.slow
 def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> None:
     agency = served(tmp_path, nodes)
     own, _ = (admitted(agency, tmp_path / school, school) for school in ("school-7", "school-70"))
@@ -131,7 +131,6 @@ def test_the_list_can_be_limited_to_a_school(tmp_path: Path, nodes: Nodes) -> No
         say("staff", "list", "--school", "school-8", *place, code=2)
 
 
-@pytest.mark.slow
 def test_a_schools_list_replays_the_log_once_and_decrypts_no_other_school(
     tmp_path: Path, nodes: Nodes, era: Era
 ) -> None:
@@ -150,7 +149,6 @@ def test_a_schools_list_replays_the_log_once_and_decrypts_no_other_school(
     assert applying.call_count == len({call.args[2:] for call in applying.call_args_list})
 
 
-@pytest.mark.slow
 def test_join_finds_a_grant_and_a_revocation(tmp_path: Path, nodes: Nodes) -> None:
     agency, home = served(tmp_path, nodes), tmp_path / "head"
     assert not join(agency, home)["is_admitted"]

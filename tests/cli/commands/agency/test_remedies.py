@@ -48,6 +48,7 @@ from tests.support.stolen_log import appending_unseen
 from tests.support.virtual_network import net_of
 
 
+@pytest.mark.slow
 def test_every_state_and_every_remedy_has_a_test_that_sees_it_end() -> None:
     assert set(DOCTOR) == set(STATES) <= set(DOCTOR_DO)
     source = "".join(path.read_text() for path in (REPOSITORY / "tests").rglob("test_*.py"))

@@ -16,6 +16,8 @@ from tests.support.memory_ledger import key
 from tests.support.operator_commands import ask, founded, registrar, say
 from tests.support.rest import at_rest
 
+pytestmark = pytest.mark.slow
+
 
 def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
     """An old key file without the log key is enough for a second era."""
@@ -60,7 +62,6 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     ask("agency", "post", entry, "--dir", district.directory, code=2)
 
 
-@pytest.mark.slow
 def test_the_root_key_signs_only_what_was_shown(tmp_path: Path, nodes: Nodes) -> None:
     """The plan, the offline step and --yes all show each key of the card, and each revocation."""
     district = founded(tmp_path)["district"]
@@ -95,7 +96,6 @@ def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes)
     ask("repair", "show", "district", "--dir", district.directory, code=2)
 
 
-@pytest.mark.slow
 def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) -> None:
     made = founded(tmp_path, ("district", "sport"))
     running = [nodes.serve(agency) for agency in made.values()]

@@ -16,6 +16,8 @@ from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
 from tests.support.operator_commands import ask, files_in, founded, say
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("--agency-title", "north", "--ledger-name", "test")
 NEW = ("agency", "new", "north", *NAMES, "--url", "http://127.0.0.1:1")
 
@@ -28,7 +30,6 @@ def district(tmp_path: Path) -> Agency:
     return agency
 
 
-@pytest.mark.slow
 def test_a_new_root_key_goes_to_the_stick_under_its_own_passphrase_and_cost(tmp_path: Path) -> None:
     """The command runs as a process, because tests in this process make cheap key files."""
     root, directory = tmp_path / "north.key", tmp_path / "north"

@@ -18,6 +18,8 @@ from tests.support.new_users import NewUser
 from tests.support.operator_commands import ask, say
 from tests.support.rewrites import folder_with, rewritten, stolen_and_replaced
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_newspaper_s_copy_is_not_overwritten_by_a_new_history(tmp_path: Path) -> None:
     ledger_id, before, after = rewritten()
@@ -106,7 +108,6 @@ def test_a_mirror_that_is_behind_is_named_and_no_fault(tmp_path: Path) -> None:
     assert answer["behind"] == ["test/district/1"]
 
 
-@pytest.mark.slow
 def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path, ["district"])["district"]
     nodes.start(agency)
@@ -121,7 +122,6 @@ def test_an_invitation_names_the_node_and_the_ledger(tmp_path: Path, nodes: Node
     assert ask("node", "doctor", "--status", "--url", invitation)["ledger_id"] == ledger_id.hex()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("founder", [("--school", "school-7"), ("--no-school",)], ids=["clerk", "operator"])
 def test_export_and_watch_take_the_own_ledger(founder: tuple[str, ...], tmp_path: Path, nodes: Nodes) -> None:
     user, dossier = NewUser(tmp_path / "home"), tmp_path / "dossier.zip"

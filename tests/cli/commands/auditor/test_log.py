@@ -35,6 +35,8 @@ from tests.support.ledger_files import pinned, tree
 from tests.support.memory_ledger import HOUR, Files, MemorySource, record
 from tests.support.operator_commands import ask, say
 
+pytestmark = pytest.mark.slow
+
 
 class Repaired:
     """A ledger whose district has two eras, and a last entry that is not certified."""

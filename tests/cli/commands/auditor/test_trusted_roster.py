@@ -17,6 +17,7 @@ URL = "http://127.0.0.1:1"
 FOUNDERS = "rests on the ledger's founders"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["log", "export"])
 def test_an_old_invitation_gets_a_warning_and_an_old_source_is_refused(command: str, tmp_path: Path) -> None:
     world = World(("sport",))

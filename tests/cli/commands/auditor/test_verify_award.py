@@ -89,6 +89,7 @@ def with_each_change(value: Any) -> Iterator[Any]:
         yield from (value[:-1] + ("2" if value[-1] == "4" else "4"), [value], 1)
 
 
+@pytest.mark.slow
 def test_an_award_with_any_member_changed_fails(auditor: Auditor) -> None:
     genuine = auditor.signed()
     assert auditor.verdict(genuine) == "verified"

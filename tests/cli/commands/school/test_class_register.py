@@ -13,7 +13,7 @@ from pledger.workspace.store.outbox import Outbox
 from tests.support.clerks import AS_CLASS, AS_MARKS, AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 
-pytestmark = pytest.mark.usefixtures("since_2024")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024")]
 
 
 def moved(clerk: Clerk, local_id: str) -> str:
@@ -35,7 +35,6 @@ def test_a_refused_move_leaves_the_register_as_it_was(clerk: Clerk) -> None:
     assert clerk.register() == clerk.settled() == before
 
 
-@pytest.mark.slow
 def test_a_withdrawn_enrolment_puts_the_pupil_back(clerk: Clerk) -> None:
     """In the next autumn the class moves on without that pupil."""
     move_up(clerk, "7", "8", "2025-09-01")
@@ -45,7 +44,6 @@ def test_a_withdrawn_enrolment_puts_the_pupil_back(clerk: Clerk) -> None:
     assert clerk.classes()["7a-02"] == "7а"
 
 
-@pytest.mark.slow
 def test_a_corrected_enrolment_changes_the_register(clerk: Clerk) -> None:
     clerk.type("correct", moved(clerk, "7a-01"), "class_level=4", "stage=primary", "--yes")
     pupil = clerk.register().pupils["7a-01"]
@@ -101,7 +99,6 @@ def enrol(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
 
 
 @pytest.mark.parametrize("has_left", [True, False])
-@pytest.mark.slow
 def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk, has_left: bool) -> None:
     """The list is refused with the known name, before anything is signed."""
     if has_left:
@@ -120,7 +117,6 @@ def asked(clerk: Clerk, *words: str | Path) -> list[str]:
 
 
 @pytest.mark.parametrize("name", ["НЕБЫВАЛОВ  Тихон", "Небывалов Тихон Петрович"])
-@pytest.mark.slow
 def test_the_same_name_otherwise_written_is_the_same_child(clerk: Clerk, name: str) -> None:
     """A pupil who came back is enrolled again; another name is refused."""
     leave(clerk, "7a-02", "2025-06-01")
@@ -147,7 +143,6 @@ def test_a_name_is_recognised_in_any_order_of_its_words_and_within_the_list(cler
         assert asked(clerk, *enrol(clerk, f"8b-17;{name}")) == ["enrol:8b-17"]
 
 
-@pytest.mark.slow
 def test_a_namesake_in_a_list_without_ids_never_gets_a_former_pupil_s_pseudonym(clerk: Clerk) -> None:
     leave(clerk, "7a-02", "2025-06-01")
     path = clerk.file("class.csv", "ФИО;Класс\nНебывалов Тихон;7а\n")
@@ -174,7 +169,6 @@ def test_next_year_s_class_list_moves_nobody_and_advises_to_move_the_class(clerk
     assert clerk.classes() == before
 
 
-@pytest.mark.slow
 def test_a_renamed_pupil_is_recognised_by_the_new_name_with_any_dash(clerk: Clerk) -> None:
     rename(clerk, "7a-02", "Небывалов-Тихий Тихон")
     leave(clerk, "7a-02", "2025-06-01")
@@ -196,7 +190,6 @@ MARK = "7a-02;2024/2025;q1;Алгебра;ru5;4;term"
 MARKS = "local_id;school_year;term;subject_title;scale;value;result_type"
 
 
-@pytest.mark.slow
 def test_marks_for_somebody_who_left_are_recorded_only_if_that_pupil_is_meant(clerk: Clerk) -> None:
     leave(clerk, "7a-02", "2025-06-01")
     words = ("import", clerk.file("marks.csv", f"{MARKS}\n{MARK}\n"))
@@ -207,7 +200,6 @@ def test_marks_for_somebody_who_left_are_recorded_only_if_that_pupil_is_meant(cl
     assert clerk.ask(*typed, "--left", "7a-02")["recorded"] == 1
 
 
-@pytest.mark.slow
 def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) -> None:
     """A list whose rows have slipped gives no pupil the marks of another pupil."""
     for header, name in (
@@ -227,7 +219,6 @@ def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) ->
 # Confirmations and colleagues.
 
 
-@pytest.mark.slow
 def test_enrolling_shows_the_plan_and_asks_once(clerk: Clerk) -> None:
     """Nothing is signed without an answer, after a no, or in a dry run."""
     before = clerk.register(), clerk.entries()
@@ -262,7 +253,6 @@ def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
         assert len(asked) == is_odd and all("7a-01, 7a-02" in doubt for doubt in asked)
 
 
-@pytest.mark.slow
 def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
     before = clerk.register().pupils
     [entry] = clerk.ask(*enrol(clerk, "8b-17;Новичков Яков", "8b-18;Новичкова Яна"), "--yes")["entries"]
@@ -278,7 +268,6 @@ def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
     assert set(clerk.states()) == {"accepted"}
 
 
-@pytest.mark.slow
 def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(clerk: Clerk) -> None:
     """The colleague signs nothing, and the colleague's register follows the log."""
     colleague = colleague_of(clerk)
@@ -288,7 +277,6 @@ def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(clerk:
     clerk.type("withdraw", moved(clerk, "7a-02"), "--reason", "entered_in_error", "--yes")
 
 
-@pytest.mark.slow
 def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Clerk) -> None:
     """The class register does not know a colleague's records, so the node is asked."""
     move_up(clerk, "7", "8", "2025-09-01")
@@ -304,7 +292,6 @@ def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Cle
     )
 
 
-@pytest.mark.slow
 def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     leave(colleague, "7a-02", "2025-06-01")

@@ -202,6 +202,7 @@ def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_chi
 # Discarding.
 
 
+@pytest.mark.slow
 def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Nodes) -> None:
     """The pupils of a discarded entry can be enrolled again."""
     name = name_of(clerk)

@@ -12,7 +12,7 @@ from pledger.workspace.recording.corrections import Corrector, record_correction
 from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER_2024, Clerk
 from tests.support.pupil_changes import at_work, move_up
 
-pytestmark = pytest.mark.usefixtures("since_2024")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024")]
 
 NEW = ROSTER_2024.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
 
@@ -24,7 +24,6 @@ def copy(clerk: Clerk, tmp_path: Path) -> Clerk:
     return Clerk(clerk.agency, clerk.name, tmp_path / "second")
 
 
-@pytest.mark.slow
 def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, copy: Clerk) -> None:
     """The copy signs nothing until it has taken over from the first computer."""
     clerk.enrol(roster=NEW)
@@ -73,7 +72,6 @@ def test_a_copy_signs_no_correction_that_was_checked_earlier(clerk: Clerk, copy:
     assert copy.states() == ["accepted"]
 
 
-@pytest.mark.slow
 def test_one_workspace_is_never_taken_for_two(clerk: Clerk) -> None:
     clerk.enrol("--again")
     move_up(clerk, "7", "8", "2025-09-01")

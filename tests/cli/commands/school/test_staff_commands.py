@@ -48,6 +48,8 @@ from tests.support.staff_workspace import (
     target,
 )
 
+pytestmark = pytest.mark.slow
+
 ROSTER = (
     "local_id;name;stage;class_level;entry_type;date;class\n"
     "7a-01;Сказкина Алёна;basic;7;next_year;2026-09-01;7а\n"
@@ -165,7 +167,6 @@ def test_a_wrong_setting_is_told(line: str) -> None:
         parse_settings(data.encode())
 
 
-@pytest.mark.slow
 def test_two_commands_do_not_work_in_one_workspace_at_once(new_computer: Computer) -> None:
     with new_computer.workspace.locked():
         assert "wait" in new_computer.type("outbox", "list", code=4).stderr

@@ -21,6 +21,8 @@ from tests.support.agencies import PASSPHRASE, Nodes
 from tests.support.new_users import NewUser
 from tests.support.rest import at_rest
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def founder(tmp_path: Path) -> NewUser:
@@ -58,7 +60,6 @@ def test_a_person_answers_four_questions_and_invents_one_passphrase(
     check_founded(founder, nodes)
 
 
-@pytest.mark.slow
 def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: NewUser, nodes: Nodes) -> None:
     made = founder.init()
     founder.serve(nodes)
@@ -129,7 +130,6 @@ def test_a_busy_port_changes_nothing(founder: NewUser) -> None:
         "membership.founding.grant_key",
     ],
 )
-@pytest.mark.slow
 def test_init_is_typed_again_after_a_failure(
     founder: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, step: str
 ) -> None:

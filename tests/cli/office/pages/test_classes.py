@@ -12,6 +12,8 @@ from tests.support.office_client import OfficeClient
 from tests.support.office_pages import ALENA, TIHON, award, open_class, open_pupil, press_record
 from tests.support.pupil_changes import join, leave
 
+pytestmark = pytest.mark.slow
+
 VARVARA = "Выдумкина Варвара"
 COLUMNS = "local_id;school_year;term;subject_title;scale;value;result_type"
 
@@ -41,7 +43,6 @@ def row(office: OfficeClient, name: str) -> str:
     return next(line for line in office.text.splitlines() if line.startswith(f"{name} ")).removeprefix(name)
 
 
-@pytest.mark.slow
 def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) -> None:
     assert "\nNo marks yet in class 5б." in office.get("classes") and "are complete" not in office.text
     assert row(office, "7а") == " 3 1 no Физика, 1 mark"
@@ -65,7 +66,6 @@ def test_the_class_table_marks_a_leaver_and_counts_a_child_with_two_ids_once(
     assert "No marks yet" not in office.text, "5б has no other pupil"
 
 
-@pytest.mark.slow
 def test_a_correction_does_not_change_the_order_of_subjects(office: OfficeClient) -> None:
     open_class(office)
     office.follow("quarter 1")
@@ -126,7 +126,6 @@ def test_one_answer_counts_for_all_pupils_without_a_mark(computer: Computer, off
     assert row(office, "7а") == " 3 ✓all ✓all complete"
 
 
-@pytest.mark.slow
 def test_a_report_card_has_marks_gaps_days_missed_and_awards(
     computer: Computer, office: OfficeClient
 ) -> None:

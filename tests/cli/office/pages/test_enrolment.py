@@ -8,6 +8,8 @@ from tests.support.clerks import ROSTER, Clerk, Computer, live_records
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import ALENA, TIHON, award, fill_in, open_class, open_pupil
 
+pytestmark = pytest.mark.slow
+
 ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
 
@@ -17,7 +19,6 @@ def names(computer: Computer) -> list[str]:
     return [pupil.name for pupil in computer.register().pupils.values()]
 
 
-@pytest.mark.slow
 def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeClient) -> None:
     """The class comes from the page before, and the notice from the other families."""
     open_class(office)
@@ -49,7 +50,6 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
 
 
-@pytest.mark.slow
 def test_namesakes_are_told_apart_by_their_numbers(office: OfficeClient) -> None:
     """The new child gets the number from the school's own system."""
     office.get("add")
@@ -122,7 +122,6 @@ def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
         assert "Sign" not in office.buttons
 
 
-@pytest.mark.slow
 def test_the_first_day_is_corrected_for_a_pupil_and_for_a_whole_class_list(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("signed")
@@ -174,7 +173,6 @@ def test_a_free_name_survives_a_correction(computer: Computer, office: OfficeCli
     assert (pupil.class_name, pupil.level) == ("Солнышко", "0")
 
 
-@pytest.mark.slow
 def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk: Clerk) -> None:
     def leave() -> None:
         office.follow("Leaves the school")

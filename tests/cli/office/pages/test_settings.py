@@ -14,6 +14,8 @@ from tests.support.memory_ledger import key
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import open_pupil
 
+pytestmark = pytest.mark.slow
+
 
 def public(name: str) -> str:
     return key(f"district {name}").public_key.hex()
@@ -25,7 +27,6 @@ def office(offline_clerk: Clerk) -> Iterator[OfficeClient]:
         yield office
 
 
-@pytest.mark.slow
 def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:

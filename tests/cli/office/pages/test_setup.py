@@ -17,6 +17,8 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.rest import at_rest
 from tests.support.staff_workspace import PASSPHRASE, UNIT
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def office(tmp_path: Path) -> Iterator[OfficeClient]:
@@ -32,7 +34,6 @@ def paper(agency: Agency, **other: str) -> dict[str, str]:
     return {"invitation": agency.invitation, "unit": UNIT, **phrases, **other}
 
 
-@pytest.mark.slow
 def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:

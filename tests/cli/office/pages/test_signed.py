@@ -15,6 +15,8 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import say_what_is_wrong
 from tests.support.staff_workspace import PASSPHRASE
 
+pytestmark = pytest.mark.slow
+
 SOON_S = 5.0
 
 
@@ -65,7 +67,6 @@ def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) 
     assert clerk.entries() == [] and not clerk.settled().pupils
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_asked", [False, True])
 def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, is_asked: bool
@@ -96,7 +97,6 @@ def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pyte
     office.close()
 
 
-@pytest.mark.slow
 def test_waiting_entries_are_sent_automatically_even_after_a_fault(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -118,7 +118,6 @@ def test_waiting_entries_are_sent_automatically_even_after_a_fault(
         wait_for(lambda: "everything has been sent" in office.get("classes"), "the page to say so")
 
 
-@pytest.mark.slow
 def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
@@ -127,7 +126,6 @@ def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClie
         assert "These lists will be sent as soon as the server" in office.press("Open", passphrase=PASSPHRASE)
 
 
-@pytest.mark.slow
 def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
     office = unlocked_office(clerk.home)
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
@@ -139,7 +137,6 @@ def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
     assert clerk.states() == ["waiting"]
 
 
-@pytest.mark.slow
 def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeClient) -> None:
     office.get("classes")
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
@@ -175,7 +172,6 @@ def terms(clerk: Clerk) -> list[tuple[str, str]]:
     )
 
 
-@pytest.mark.slow
 def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) -> None:
     text = open_list(office, "clerk-marks.csv")
     assert "quarter 1" in text and "Сказкина Алёна 5" in text
@@ -187,7 +183,6 @@ def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) ->
     assert terms(marks) == [("q2", "4"), ("q2", "5")]
 
 
-@pytest.mark.slow
 def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient) -> None:
     """The type of result follows from the term."""
     open_list(office, "clerk-marks.csv")
@@ -196,7 +191,6 @@ def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient
     assert terms(marks) == [("year", "4"), ("year", "5")]
 
 
-@pytest.mark.slow
 def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office: OfficeClient) -> None:
     marks.type("import", marks.file("right.csv", RESULTS.replace("q1", "q2")), "--yes")
     open_list(office, "clerk-marks.csv")
@@ -206,7 +200,6 @@ def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office:
     assert terms(marks) == [("q1", "4"), ("q1", "5"), ("q2", "4"), ("q2", "5")]
 
 
-@pytest.mark.slow
 def test_a_whole_list_is_taken_back_with_its_corrections(marks: Clerk, office: OfficeClient) -> None:
     """The right file can be imported afterwards."""
     open_list(office, "clerk-marks.csv")

@@ -14,6 +14,8 @@ from tests.support.clerks import Clerk, Computer
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.staff_workspace import PASSPHRASE
 
+pytestmark = pytest.mark.slow
+
 
 def missing(office: OfficeClient) -> int:
     """Return how many families of class 7а lack a slip, as the button says."""
@@ -36,7 +38,6 @@ def test_slips_are_printed_once_and_forgotten(computer: Computer, office: Office
     assert not [digits for digits in seeds if digits[:12] in digits_kept]
 
 
-@pytest.mark.slow
 def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     office.get("classes")
     office.press("7а: make and print slips (3)")
@@ -47,7 +48,6 @@ def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     assert missing(office) == 0
 
 
-@pytest.mark.slow
 def test_slips_that_were_not_printed_are_made_anew(computer: Computer, office: OfficeClient) -> None:
     office.get("classes")
     office.press("7а: make and print slips (3)")
@@ -75,7 +75,6 @@ def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, of
     assert without_slip(store, [first, *others], today + timedelta(days=366)) == others
 
 
-@pytest.mark.slow
 def test_slips_with_a_loopback_address_come_with_a_warning(clerk: Clerk) -> None:
     with unlocked_office(clerk.home) as office:
         office.get("classes")

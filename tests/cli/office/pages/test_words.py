@@ -35,6 +35,7 @@ ENGINEERS = re.compile(
 )
 
 
+@pytest.mark.slow
 def test_no_sentence_of_the_office_has_an_engineers_word() -> None:
     office = (path for path in trees() if path.startswith("cli/office/"))
     said = [sentence for path in office for sentence in texts.of_module(trees()[path], path)]
@@ -127,6 +128,7 @@ def test_the_first_page_says_what_the_program_is(new_computer: Computer) -> None
         assert "The file, as your school's program saved it" in office.follow("Import a class list")
 
 
+@pytest.mark.slow
 def test_russia_is_asked_for_a_patronymic(office: OfficeClient) -> None:
     assert "patronymic" in office.get("add")
 

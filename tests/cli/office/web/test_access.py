@@ -93,6 +93,7 @@ def test_the_key_is_no_other_user_s(
     assert ask(office, path)[0] == 303, "and it is not used up"
 
 
+@pytest.mark.slow
 def test_a_second_start_opens_the_running_office(office: OfficeClient, home: Path) -> None:
     """The office asks for the passphrase again, and the earlier browser is locked out."""
     office.press("Open", passphrase=PASSPHRASE)

@@ -22,6 +22,8 @@ from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import AWARD, TIHON, new_record
 from tests.support.staff_workspace import PASSPHRASE, connected
 
+pytestmark = pytest.mark.slow
+
 DOWNLOAD = "Everything, for Excel (XLSX)"
 NOTHING_DONE = "Nothing was done, because the program was locked"
 OWN_CODE = "7K2M-Q0ZD-41XB-N8RT-W5HE"

@@ -16,6 +16,8 @@ from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.staff_workspace import PASSPHRASE, ScriptedNode
 
+pytestmark = pytest.mark.slow
+
 NAME = "Сказкина"
 routes = Routes()
 

@@ -42,6 +42,8 @@ from tests.support.remedies import ending
 from tests.support.school import Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, take
 
+pytestmark = pytest.mark.slow
+
 MADE = 1_800_000_000
 
 
@@ -122,7 +124,6 @@ def test_a_killed_backup_blocks_nothing_and_a_running_one_is_left_alone(running:
     assert not any(path.parent.exists() for path in left)
 
 
-@pytest.mark.slow
 def test_a_damaged_key_file_never_replaces_its_last_good_copy(running: tuple[Agency, Node]) -> None:
     """The doctor needs no passphrase for this, and its command mends the file."""
     agency, node = running
@@ -203,7 +204,6 @@ def test_backups_of_an_empty_database_push_out_no_good_one(running: tuple[Agency
     assert list(good.parent.iterdir()) == [good]
 
 
-@pytest.mark.slow
 def test_a_backup_that_is_cut_short_leads_to_the_newest_good_one(running: tuple[Agency, Node]) -> None:
     agency, _ = running
     oldest, good, damaged, newest = (night(agency, day) for day in range(1, 5))
@@ -238,7 +238,6 @@ def fill_but(disk: Path, free_bytes: float) -> None:
     (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - int(free_bytes)))
 
 
-@pytest.mark.slow
 def test_a_disk_for_two_and_a_half_backups_always_has_the_newest(
     running: tuple[Agency, Node], small_disk: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -288,7 +287,6 @@ def test_a_backup_and_its_check_need_no_room_on_the_node_s_disk(
     assert list(file.parent.iterdir()) == [file]
 
 
-@pytest.mark.slow
 def test_the_doctor_names_the_age_of_the_last_good_backup(running: tuple[Agency, Node]) -> None:
     agency = running[0]
     age_s = 40 * 86_400 + 60
@@ -423,7 +421,6 @@ def test_a_database_outside_of_the_folder_is_not_touched_by_a_check(
     assert sorted(path.name for path in place.iterdir()) == ["keys.db", "log.db"]
 
 
-@pytest.mark.slow
 def test_an_erasure_reaches_every_backup_within_its_days(school: School, parent: Parent) -> None:
     """A restored backup destroys the record again, and 30 days later no older backup opens."""
     base = school.agency.directory.parent
@@ -473,7 +470,6 @@ def on_server(tmp_path: Path, postgres: PostgresServer) -> Iterator[tuple[Agency
     yield from _run(agency)
 
 
-@pytest.mark.slow
 def test_a_node_on_a_server_is_backed_up_while_it_runs_and_restored_to_files(
     on_server: tuple[Agency, Node], tmp_path: Path
 ) -> None:
@@ -516,7 +512,6 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
     assert place_warnings(running[0].config(), [Path("/dev")]) == [], "always another file system"
 
 
-@pytest.mark.slow
 def test_a_large_table_on_a_server_is_backed_up(
     on_server: tuple[Agency, Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:

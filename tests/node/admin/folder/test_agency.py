@@ -60,6 +60,7 @@ def test_a_ledger_is_founded_in_silence_and_on_the_given_day(
     assert capfd.readouterr() == ("", "")
 
 
+@pytest.mark.slow
 def test_new_keys_are_stored_only_when_their_card_is_applied(tmp_path: Path) -> None:
     """A second draft of the same card names the same keys, and needs no passphrase."""
     config = found(tmp_path)

@@ -92,6 +92,7 @@ def test_bad_input_changes_nothing(tmp_path: Path, wrong: str) -> None:
     assert tree(root) == before
 
 
+@pytest.mark.slow
 def test_systemd_reads_the_units_and_shuts_the_services_in(tmp_path: Path) -> None:
     if shutil.which("systemd-analyze") is None:
         pytest.skip("no systemd-analyze on PATH (Debian: apt install systemd)")

@@ -13,6 +13,8 @@ from tests import clock
 from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import ask, founded, say
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def mailbox() -> Iterator[Path]:
@@ -38,7 +40,6 @@ def new_mail(agency: Agency, mailbox: Path) -> str | None:
     return mailbox.read_text() if mailbox.exists() else None
 
 
-@pytest.mark.slow
 def test_each_change_is_told_once(agency: Agency, nodes: Nodes, mailbox: Path) -> None:
     """A backup that only grows older is no news. Damaged settings no longer name the program."""
     notifying(agency, "tee", mailbox)

@@ -99,6 +99,7 @@ def test_a_build_fails_without_the_library() -> None:
     assert "error" in ask("node", "tweetnacl", code=5)
 
 
+@pytest.mark.slow
 def test_the_doctor_s_advice_makes_a_running_node_serve_the_library(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, nodes: Nodes
 ) -> None:

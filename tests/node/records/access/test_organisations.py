@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from typing import Any
 
+import pytest
+
 from ledger.governance.events import format_governance
 from ledger.origin import Place
 from ledger.records.record import Record
@@ -17,6 +19,8 @@ from tests.support.links import show
 from tests.support.memory_ledger import key
 from tests.support.school import ANNA, Parent, School, parent, school
 from tests.support.staff_requests import Person
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["parent", "school"]
 RENAMED = About(title="St Mary’s Academy", town="Upper Marlbrook", telephone="01632 960 999")

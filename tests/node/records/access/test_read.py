@@ -36,6 +36,8 @@ from tests.support.operator_commands import accept
 from tests.support.school import ANNA, BORIS
 from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person
 
+pytestmark = pytest.mark.slow
+
 
 def now_ms() -> int:
     return time.time_ns() // 1_000_000
@@ -263,7 +265,6 @@ def _fail(*_: object) -> None:
     raise StoreError("the disk is full")
 
 
-@pytest.mark.slow
 def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgency) -> None:
     """4,100 rows are padded to 8,192, and need 16 entries in the same hour."""
     assert isinstance(local.person().read(ANNA[2].hash), Record)
@@ -290,7 +291,6 @@ def _like(access: Record, number: int) -> Record:
     )
 
 
-@pytest.mark.slow
 def test_a_kill_between_journal_and_log_loses_no_access_record(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path)["district"]
     answered = 0
@@ -312,7 +312,6 @@ def test_a_kill_between_journal_and_log_loses_no_access_record(tmp_path: Path, n
         opened.node.close()
 
 
-@pytest.mark.slow
 def test_a_stopped_node_enters_what_is_due_before_it_ends(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path)["district"]
     node = nodes.serve(agency)
@@ -356,7 +355,6 @@ def test_only_the_listed_modules_open_bodies() -> None:
 # Misfiled
 
 
-@pytest.mark.slow
 def test_a_misfiled_body_is_gone_when_a_colleague_has_confirmed_it(local: WatchedAgency) -> None:
     right = mark("boris", "physics", number=1)
     wrong = mark("anna", "physics")
@@ -400,7 +398,6 @@ def test_a_refused_withdrawal_erases_nothing(local: WatchedAgency) -> None:
     assert local.node.stores.bodies.state(ANNA[2].hash) == "held"
 
 
-@pytest.mark.slow
 def test_a_misfiled_body_that_a_reader_of_the_file_keeps_alive_is_tried_again(
     local: WatchedAgency, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -422,7 +419,6 @@ def test_a_misfiled_body_that_a_reader_of_the_file_keeps_alive_is_tried_again(
     local.node.records.enter_journal(NOW_MS)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("moment", "state"),
     [

@@ -20,6 +20,8 @@ from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
+pytestmark = pytest.mark.slow
+
 
 def numbers_in(data: Path, keys: Path) -> set[str]:
     """Return the document numbers that a thief finds in the databases with the given keys."""

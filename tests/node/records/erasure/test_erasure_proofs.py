@@ -22,6 +22,8 @@ from tests.support.memory_ledger import key
 from tests.support.school import ANNA, OfficeStaff, Parent, School, Staff, key_record, two_parents
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 
+pytestmark = pytest.mark.slow
+
 MARKS: dict[str, Any] = {"kinds": ["subject_result"], "period": ""}
 PUPIL = ANNA[0].pseudonym
 LATER = datetime.date(2028, 1, 1)
@@ -113,7 +115,6 @@ def test_no_part_of_a_proof_is_a_proof(erased: Erased) -> None:
         assert erased.proven(erased.having(part)) == set(), chosen
 
 
-@pytest.mark.slow
 def test_a_changed_byte_makes_no_proof_cover_more_and_raises_nothing(erased: Erased) -> None:
     data, refused = codec.dump(erased.proof), 0
     for at in range(0, len(data), 11):

@@ -15,6 +15,8 @@ from tests.support.roster_versions import keeping_marks
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
+pytestmark = pytest.mark.slow
+
 
 def last_day_ms(parent: Parent) -> int:
     """Return the last day of Anna's mark, as the family is told that day."""
@@ -75,7 +77,6 @@ def test_a_shorter_retention_is_announced_and_holds_30_days_after_the_node_saw_i
     assert state_after(school, range(76, 77)) == "erased"
 
 
-@pytest.mark.slow
 def test_a_shorter_retention_that_is_taken_back_in_time_destroys_nothing(
     school: School, parent: Parent
 ) -> None:

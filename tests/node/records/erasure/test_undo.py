@@ -19,6 +19,8 @@ from tests.support.school import ANNA, MARKS, OfficeStaff, Parent, School
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 from tests.support.virtual_network import net_of
 
+pytestmark = pytest.mark.slow
+
 MARK = ANNA[2]
 MINUTE_MS = 60_000
 

@@ -6,6 +6,8 @@ import base64
 import gzip
 import json
 
+import pytest
+
 from ledger.records import credential
 from node.records.family.awards import Awards
 from node.turns import finish
@@ -13,6 +15,8 @@ from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR
 from tests.support.school import ANNA, BORIS, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS
+
+pytestmark = pytest.mark.slow
 
 
 def place_of(parent: Parent, record: bytes) -> str:

@@ -38,6 +38,8 @@ from tests.support.school import (
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 from tests.support.summary_school import SummarySchool
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_slip_is_opened_once_and_its_own_key_does_nothing_else(school: School) -> None:
     """A later finder of the slip learns only the day of the opening."""
@@ -98,7 +100,6 @@ def test_visits_keep_their_data_key_and_never_repeat_a_nonce(school: School) -> 
     assert sorted(Counter(data_key for data_key, _ in rows).values())[-1] == 3
 
 
-@pytest.mark.slow
 def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> None:
     """The last visit of an earlier day stays however busy today is, and visits end with the slip."""
     mother, father = two_parents(school)
@@ -118,7 +119,6 @@ def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> N
     assert len(rows) == 1 and father.see()["visits"] == hours[-1:]
 
 
-@pytest.mark.slow
 def test_a_no_holds_at_once_and_ends_by_the_key_that_said_it(school: School, parent: Parent) -> None:
     """A restriction survives a kill, and a second parent's key does not end the restriction."""
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
@@ -270,7 +270,6 @@ ODD: tuple[Any, ...] = (None, 0, 2**63 - 1, "", "x" * 300, "2026-02-31", "9999-1
 ODD += ([], [[]], [{}], [None], ["project", "project"], ["project", "contest_award"], {}, {"a": [{}]})
 
 
-@pytest.mark.slow
 def test_no_odd_argument_stops_the_node_or_its_entry(school: School, parent: Parent) -> None:
     good: dict[str, dict[str, Any]] = {
         "see": {},
@@ -514,7 +513,6 @@ def test_a_pupils_slip_neither_decides_nor_keeps_the_parents_from_deciding(schoo
     assert isinstance(mother.ask("restrict", scope="showing"), dict)
 
 
-@pytest.mark.slow
 def test_a_later_era_keeps_what_families_said(tmp_path: Path) -> None:
     """Keys, restrictions, erasures and withdrawals survive, whether the log has them yet or not."""
     eras = SummarySchool(tmp_path)

@@ -31,6 +31,8 @@ from tests.support.school import (
 )
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def parent(school: School) -> Parent:

@@ -118,6 +118,7 @@ def test_a_no_that_two_of_the_staff_entered_takes_two_again(
     assert school.shows_marks()
 
 
+@pytest.mark.slow
 def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: School, parent: Parent) -> None:
     """A family that lost its slip is not bound for ever, but a single clerk cannot unbind the family."""
     assert isinstance(office.both(office.clerk.form(YES, "yes")), dict)
@@ -163,6 +164,7 @@ def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: Sch
     assert parent.ask("see") == {"ended": 1, "stolen": 0}
 
 
+@pytest.mark.slow
 def test_who_is_of_age_decides_and_the_parents_slips_end(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
@@ -186,6 +188,7 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
     }
 
 
+@pytest.mark.slow
 def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: OfficeStaff, school: School) -> None:
     """The printed key learns only the state, and a stranger's key gets the usual refusal."""
 
@@ -215,6 +218,7 @@ def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: OfficeSt
     assert state(mother, today) == "of_age" and state(father, today) == "ended"
 
 
+@pytest.mark.slow
 def test_no_parent_binds_a_pupil_of_age(office: OfficeStaff, school: School, parent: Parent) -> None:
     """The adult pupil can withdraw the parents' restrictions and objections without the staff."""
     said = [parent.ask("restrict", scope=scope) for scope in ("showing", "recording")]
@@ -226,6 +230,7 @@ def test_no_parent_binds_a_pupil_of_age(office: OfficeStaff, school: School, par
     assert isinstance(anna.ask("allow", **SHARED), dict) and school.shows_marks()
 
 
+@pytest.mark.slow
 def test_no_parents_old_form_destroys_the_records_of_a_pupil_of_age(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
@@ -242,6 +247,7 @@ def test_no_parents_old_form_destroys_the_records_of_a_pupil_of_age(
     assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_father_first", [True, False])
 def test_a_request_that_was_carried_out_in_part_still_waits_for_the_rest(
     office: OfficeStaff, school: School, monkeypatch: pytest.MonkeyPatch, is_father_first: bool
@@ -271,6 +277,7 @@ def test_a_request_that_was_carried_out_in_part_still_waits_for_the_rest(
     assert states(certificate.hash) == "erased"
 
 
+@pytest.mark.slow
 def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, parent: Parent) -> None:
     father = opened(school.print_slip("anna", "father", by_two=True))
     for objector, reason in ((parent, "wrong_fact"), (father, "outdated")):
@@ -279,6 +286,7 @@ def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, pa
     assert [record["is_settled"] for record in seen] == [0, 0]
 
 
+@pytest.mark.slow
 def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:
@@ -576,6 +584,7 @@ def test_a_form_speaks_for_a_slip_that_is_never_opened(office: OfficeStaff, scho
     assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_confirmed", [True, False], ids=["confirmed", "waiting"])
 def test_a_form_stops_speaking_for_a_slip_when_it_is_opened(
     office: OfficeStaff, school: School, parent: Parent, is_confirmed: bool
@@ -699,6 +708,7 @@ def test_no_two_slips_have_one_number(school: School) -> None:
         school.take(school.agency.entry(slips[1:], number=51))
 
 
+@pytest.mark.slow
 def test_an_erasure_that_waits_for_the_other_parent_ends_with_its_slip(
     office: OfficeStaff, school: School, parent: Parent
 ) -> None:

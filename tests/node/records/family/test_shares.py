@@ -20,6 +20,8 @@ from tests.support.school import opened
 from tests.support.shares import NUMBER, OTHER, TERMS, SharingLedger
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 
+pytestmark = pytest.mark.slow
+
 MARK = mark("anna")
 
 
@@ -52,14 +54,12 @@ def test_numbers_that_are_not_for_the_asker_have_one_answer(region: SharingLedge
     assert (look["agency"], look["outcome"]) == ("centre", "refused")
 
 
-@pytest.mark.slow
 def test_a_role_that_the_list_does_not_name_for_the_purpose_sees_nothing(region: SharingLedger) -> None:
     region.allow()
     assert region.visitor(name="coach", role="coach").marks() == []
     assert [look["outcome"] for look in region.parent.see()["looks"]] == ["refused"], "nothing was shown"
 
 
-@pytest.mark.slow
 def test_no_other_no_of_the_family_ends_by_sharing(region: SharingLedger) -> None:
     """Restrictions, erasures and objections hold, whether they came before or after the share."""
     clerk, parent = region.visitor(), region.parent
@@ -79,7 +79,6 @@ def test_no_other_no_of_the_family_ends_by_sharing(region: SharingLedger) -> Non
     assert clerk.marks() == []
 
 
-@pytest.mark.slow
 def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(region: SharingLedger) -> None:
     """The family sees who still keeps notes, and staff who saw nothing learn nothing of the consent."""
     clerk, late, parent = region.visitor(), region.visitor(name="late"), region.parent
@@ -101,7 +100,6 @@ def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(reg
     assert parent.see()["shares"][0]["keeping"] == []
 
 
-@pytest.mark.slow
 def test_a_consent_ends_on_its_last_day(region: SharingLedger) -> None:
     clerk = region.visitor()
     region.allow(until="2026-09-10")
@@ -112,7 +110,6 @@ def test_a_consent_ends_on_its_last_day(region: SharingLedger) -> None:
     assert clerk.ask() == clerk.ask(word="ended") == {"ended": "2026-09-10"}
 
 
-@pytest.mark.slow
 def test_a_number_leads_to_one_child(region: SharingLedger) -> None:
     """A second family that draws the same number must draw again."""
     region.allow()
@@ -131,7 +128,6 @@ def test_staff_learn_from_their_own_node_what_to_show_elsewhere(region: SharingL
     assert scopes == (agency.scope_opening("clerk"),)
 
 
-@pytest.mark.slow
 def test_a_revoked_key_asks_in_vain(region: SharingLedger) -> None:
     region.allow()
     clerk, home = region.visitor(), region.ledger.agencies["sport"]
@@ -141,7 +137,6 @@ def test_a_revoked_key_asks_in_vain(region: SharingLedger) -> None:
     assert clerk.ask() == "author.revoked"
 
 
-@pytest.mark.slow
 def test_whoever_destroys_notes_before_the_end_and_looks_again_has_notes(region: SharingLedger) -> None:
     """Otherwise all staff would report the destruction after the first look."""
     clerk, consent = region.visitor(), region.allow()
@@ -152,7 +147,6 @@ def test_whoever_destroys_notes_before_the_end_and_looks_again_has_notes(region:
     assert region.parent.see()["shares"][0]["keeping"] == [["clerk", "school-1"]]
 
 
-@pytest.mark.slow
 def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: SharingLedger) -> None:
     """The second report within an hour is about another number, so the report is no repetition."""
     clerk, numbers = region.visitor(), (NUMBER, OTHER)
@@ -165,7 +159,6 @@ def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: Sharin
     assert [share["keeping"] for share in region.parent.see()["shares"]] == [[], []]
 
 
-@pytest.mark.slow
 def test_nobody_elsewhere_fills_a_childs_page_by_looking(region: SharingLedger) -> None:
     """Equal looks within an hour are recorded once, so that they hide no other looks."""
     clerk, _ = region.visitor(), region.allow()
@@ -173,7 +166,6 @@ def test_nobody_elsewhere_fills_a_childs_page_by_looking(region: SharingLedger) 
     assert len(region.parent.see()["looks"]) == 1
 
 
-@pytest.mark.slow
 def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -> None:
     school, agency = region.school, region.school.agency
     take(school.node, agency, agency.grant("examiner", unit="exams", role="examiner", is_issuer=True))
@@ -185,7 +177,6 @@ def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -
     assert region.visitor().marks() == ["87"]
 
 
-@pytest.mark.slow
 def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: SharingLedger) -> None:
     """The dispute ends only when the school records the value that the family named."""
     clerk, _, school = region.visitor(), region.allow(), region.school
@@ -198,14 +189,12 @@ def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: Sharin
     assert clerk.marks() == ["3"]
 
 
-@pytest.mark.slow
 def test_no_agency_makes_its_staff_a_guardian(region: SharingLedger) -> None:
     """Another agency can write a family's role into its own grants."""
     region.allow(kinds=["enrolment"], purpose="portfolio")
     assert region.visitor(name="false parent", role="guardian").marks() == []
 
 
-@pytest.mark.slow
 def test_a_no_that_was_lost_with_keys_is_no_yes(region: SharingLedger) -> None:
     """An older ``keys.db`` opens the consent, but not the withdrawal of the consent."""
     clerk, consent, school = region.visitor(), region.allow(), region.school
@@ -224,7 +213,6 @@ def test_a_no_that_was_lost_with_keys_is_no_yes(region: SharingLedger) -> None:
     assert clerk.ask() == "node.unreadable"
 
 
-@pytest.mark.slow
 def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: SharingLedger) -> None:
     clerk, consent = region.visitor(), region.allow()
     assert clerk.home is not None
@@ -237,7 +225,6 @@ def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: Sharing
     assert sizes == [FAMILY_ANSWER_BYTES + 48] * 3
 
 
-@pytest.mark.slow
 def test_whoever_reads_a_consent_cannot_ask_by_it(region: SharingLedger) -> None:
     """A clerk of the school may read the consent, and may have a friend at the other agency."""
     consent = region.school.node.records.requests.access.journal.pending

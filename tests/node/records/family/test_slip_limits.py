@@ -10,6 +10,8 @@ import pytest
 from node.records.family import slip_limits
 from tests.support.school import ANNA, SHARED, OfficeStaff, Parent, School, two_parents
 
+pytestmark = pytest.mark.slow
+
 
 def erase(parent: Parent, year: int) -> Any:
     return parent.ask("erase", kinds=["project"], period=f"{year}/{year + 1}")

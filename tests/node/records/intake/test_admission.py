@@ -439,6 +439,7 @@ def _encodable(value: object) -> bytes | None:
         return None
 
 
+@pytest.mark.slow
 @_SPOILED
 @given(value=_VALUES)
 def test_garbage_is_a_client_error(local: LocalAgency, value: object) -> None:

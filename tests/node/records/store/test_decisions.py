@@ -20,6 +20,8 @@ from tests.support.operator_commands import say, write_secret
 from tests.support.postgres_server import PostgresServer
 from tests.support.school import ANNA, Parent, School, Staff, end_slip, key_record, new_school, parent
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["parent"]
 
 DECISIONS: dict[str, Callable[[School, Parent], object]] = {
@@ -34,7 +36,7 @@ DECISIONS: dict[str, Callable[[School, Parent], object]] = {
 }
 
 
-@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.fixture(params=["sqlite", "postgres"])
 def school(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[School]:
     made = new_school(tmp_path)
     if request.param == "postgres":

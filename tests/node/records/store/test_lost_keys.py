@@ -64,6 +64,7 @@ def id_of(submission: Submission) -> bytes:
     return submission.entry.header.entry_id
 
 
+@pytest.mark.slow
 def test_what_is_lacking_is_asked_for_until_it_is_back(local: AgencyWithOldKeys) -> None:
     agency = local.agency
     boris, vera = agency.enrol("boris"), agency.enrol("vera")
@@ -164,6 +165,7 @@ def test_a_reading_that_no_key_opens_does_not_hold_up_those_after_it(local: Agen
     assert entered is not None and (entered.rows, entered.kept_back) == (1, 1)
 
 
+@pytest.mark.slow
 def test_an_ended_slip_stays_ended_after_the_newer_keys_came_back(school: School, tmp_path: Path) -> None:
     """The pupil's summary is written again while the end of the slip cannot be decrypted."""
     keys = school.agency.log_path.with_name("keys.db")

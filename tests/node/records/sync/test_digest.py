@@ -14,6 +14,8 @@ from tests.support.roster_versions import later_roster, sign
 from tests.support.school import MARKS, Staff
 from tests.support.staff_requests import MS_PER_DAY
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[Region]:

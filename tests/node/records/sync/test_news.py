@@ -62,6 +62,7 @@ def three_marks(school: School) -> tuple[Listener, Sequence[Record]]:
     return listener, marks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_misfiled", [False, True])
 def test_a_workspace_asks_only_about_new_and_changed_entries(school: School, is_misfiled: bool) -> None:
     listener, marks = three_marks(school)

@@ -33,6 +33,8 @@ from tests.support.resending import confirmation, form, own_proof, resend, say_r
 from tests.support.school import ANNA, MARKS, SHARED, OfficeStaff, Parent, School, Staff, slip_of
 from tests.support.staff_requests import MS_PER_DAY, NOW_MS
 
+pytestmark = pytest.mark.slow
+
 PUPIL, MARK = ANNA[0].pseudonym, ANNA[2]
 
 

@@ -44,7 +44,7 @@ from tests.support.memory_ledger import key, record
 from tests.support.pupil_changes import at_work, join, move_up, rename
 from tests.support.staff_workspace import UNIT
 
-pytestmark = pytest.mark.usefixtures("two_marks")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
 
 
 @pytest.fixture
@@ -78,7 +78,6 @@ def everything_on(clerk: Clerk) -> list[OutboxEntry]:
         return [*session.outbox.entries(), *session.shared.entries()]
 
 
-@pytest.mark.slow
 def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -98,7 +97,6 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
 
 
-@pytest.mark.slow
 def test_the_name_of_a_file_confirms_no_guess_about_the_class_register(
     clerk: Clerk, colleague: Clerk, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,7 +110,6 @@ def test_the_name_of_a_file_confirms_no_guess_about_the_class_register(
 
 
 @pytest.mark.parametrize("forged", [None, b"", bytes(64), bytes(65)])
-@pytest.mark.slow
 def test_files_that_somebody_deletes_from_the_folder_are_written_again(
     clerk: Clerk, colleague: Clerk, folder: Path, forged: bytes | None
 ) -> None:
@@ -128,7 +125,6 @@ def test_files_that_somebody_deletes_from_the_folder_are_written_again(
     assert [path.name for path in (folder / colleague.key[:16]).iterdir()] == ["here"], "nothing comes twice"
 
 
-@pytest.mark.slow
 def test_a_record_that_is_shown_again_follows_through_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -143,7 +139,6 @@ def marks_in(entries: list[OutboxEntry]) -> list[Record]:
     return [record for entry in entries for record in entry.records if record.kind == "subject_result"]
 
 
-@pytest.mark.slow
 def test_what_the_node_has_destroyed_is_hidden_on_all_computers_and_leaves_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path, nodes: Nodes
 ) -> None:
@@ -178,7 +173,6 @@ def holds(folder: Path, reader: Clerk, record: bytes) -> bool:
     )
 
 
-@pytest.mark.slow
 def test_a_forged_foreign_or_repeated_file_changes_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -210,7 +204,6 @@ def damaged(data: bytes) -> list[bytes]:
     return [data[:-1], *(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :] for at in places)]
 
 
-@pytest.mark.slow
 def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -253,7 +246,6 @@ def with_forged_receipt(true: OutboxEntry, invented: Record, by: str, *, is_sign
     )
 
 
-@pytest.mark.slow
 def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """The node supports her too: it shows the grants of every author."""
     look(clerk, colleague)
@@ -289,7 +281,6 @@ def test_a_colleague_with_a_log_key_plants_nothing(clerk: Clerk, colleague: Cler
     assert take(mark, "district clerk") == 1, "only the faults above were refused"
 
 
-@pytest.mark.slow
 def test_a_file_waits_until_the_node_can_show_its_authors_rights(
     clerk: Clerk, colleague: Clerk, folder: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -305,7 +296,6 @@ def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:
     return seal_colleague_file(file, key(writer), reader)
 
 
-@pytest.mark.slow
 def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> None:
     with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="this key has no rights"):
@@ -320,7 +310,6 @@ def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> No
         add_colleague(session, key("district elsewhere").public_key, "another school")
 
 
-@pytest.mark.slow
 def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """The colleague also has the records that the lost key signed."""
     look(clerk, colleague)
@@ -337,7 +326,6 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
     assert {mark.hash for mark in marks(new)} == {mark.hash for mark in marks(clerk)}
 
 
-@pytest.mark.slow
 def test_a_first_file_moves_known_pupils_to_their_new_class(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -351,7 +339,6 @@ def test_a_first_file_moves_known_pupils_to_their_new_class(
     assert clerk.classes()["7a-01"] == "7б"
 
 
-@pytest.mark.slow
 def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
     """An examination office gets only the chosen classes, with their pseudonyms."""
     with at_work(clerk) as session:
@@ -363,7 +350,6 @@ def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
     assert everything_on(colleague) == []
 
 
-@pytest.mark.slow
 def test_files_that_nobody_takes_are_deleted_after_a_month(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -383,7 +369,6 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
     assert look(colleague) == 2
 
 
-@pytest.mark.slow
 def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Only a person knows whether the two pupils are the same child."""
     look(clerk, colleague)
@@ -398,7 +383,6 @@ def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: C
     assert second.local_id == f"{first.local_id}-2"
 
 
-@pytest.mark.slow
 def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -421,7 +405,6 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
     assert marks(colleague) == marks(clerk)
 
 
-@pytest.mark.slow
 def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """A clerk of two schools must not give the records of a school to colleagues at the other school."""
     grant(clerk.agency, "elsewhere", unit="school-2")
@@ -434,7 +417,6 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
     assert everything_on(colleague) == []
 
 
-@pytest.mark.slow
 def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -461,7 +443,6 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     assert len(list(own.glob("*.pledger"))) == 3, "who is a colleague again gets all"
 
 
-@pytest.mark.slow
 def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -481,7 +462,6 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
             assert session.child(second.local_id).pseudonym == aglaya
 
 
-@pytest.mark.slow
 def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Somebody who can write into the folder may have kept older files.
 
@@ -501,7 +481,6 @@ def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk,
     assert colleague.register().pupils["7a-01"].name == "Премудрова Алёна"
 
 
-@pytest.mark.slow
 def test_a_colleague_s_copy_of_an_earlier_name_does_not_undo_a_later_name(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
@@ -514,7 +493,6 @@ def test_a_colleague_s_copy_of_an_earlier_name_does_not_undo_a_later_name(
         assert computer.register().pupils["7a-01"].name == "Премудрова Алёна"
 
 
-@pytest.mark.slow
 def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Clerk) -> None:
     """A class register that names a portfolio twice could not be opened again."""
     with at_work(clerk) as session:
@@ -531,7 +509,6 @@ def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Cle
     assert not colleague.register().pupils
 
 
-@pytest.mark.slow
 def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """A new name from the colleague does not bring the pupil back."""
     look(clerk, colleague, clerk)
@@ -549,7 +526,6 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
         assert "7b-01" not in computer.register().pupils
 
 
-@pytest.mark.slow
 def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
     """Text that is no ISO date would sort behind all days."""
     with at_work(clerk) as session, pytest.raises(LedgerError):

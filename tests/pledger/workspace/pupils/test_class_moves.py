@@ -25,10 +25,9 @@ from tests.support.clerks import (
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
 
-pytestmark = pytest.mark.usefixtures("since_2024")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024")]
 
 
-@pytest.mark.slow
 def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Nodes) -> None:
     """Enrolment, move, transfer and a second local id pass the rules; a repeated transfer adds nothing."""
     go_online(new_clerk, nodes)
@@ -57,7 +56,6 @@ def test_a_move_is_one_entry_whose_stage_follows_from_the_level(
         assert record.fields.items() >= {"entry_type": how, "stage": stage, "class_level": level}.items()
 
 
-@pytest.mark.slow
 def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
     """Last year's enrolment is entered after this year's, and the pupil stays in this year's class."""
     move_up(clerk, "7а", "9а", "2026-09-01")
@@ -92,7 +90,6 @@ BACK = ROSTER_2024.replace(
 )
 
 
-@pytest.mark.slow
 def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk) -> None:
     """A slip of the first stay shows nothing of the second stay."""
     [slip] = slips_of(clerk, "7a-02")
@@ -130,7 +127,6 @@ def test_a_name_in_a_file_means_the_newer_portfolio_of_a_pupil_who_came_back(off
     assert [pupil.local_id for pupil in found] == ["7a-02"]
 
 
-@pytest.mark.slow
 def test_a_colleague_takes_the_names_after_a_pupil_came_back(offline_clerk: Clerk, nodes: Nodes) -> None:
     """The colleague knows only the first stay, and has both stays afterwards."""
     go_online(offline_clerk, nodes)
@@ -176,7 +172,6 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
     }
 
 
-@pytest.mark.slow
 def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk) -> None:
     """The computer learns of the refusal with the next sending, and of its withdrawal too."""
     [slip] = slips_of(clerk, "7b-01")
@@ -194,7 +189,6 @@ def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk)
     assert clerk.ask("import", marks, "--yes")["recorded"] == 1
 
 
-@pytest.mark.slow
 def test_the_node_refuses_marks_of_a_declining_family_before_the_register_knows(clerk: Clerk) -> None:
     slips_of(clerk, "7a-01")[0].open().ask("restrict", {"scope": "recording"})
     value = clerk.ask("import", clerk.file("results.csv", RESULTS), "--yes", code=4)
@@ -209,7 +203,6 @@ def test_a_pupil_is_found_by_name_number_and_class(offline_clerk: Clerk) -> None
         assert [pupil.local_id for pupil in search_pupils(pupils, typed)] == found
 
 
-@pytest.mark.slow
 def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: Nodes) -> None:
     """The register came back from a file, but the signed entries did not."""
     new_clerk.enrol("--offline")
@@ -228,7 +221,6 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
     assert new_clerk.register().pseudonyms() == pseudonyms
 
 
-@pytest.mark.slow
 def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(
     new_clerk: Clerk, nodes: Nodes
 ) -> None:

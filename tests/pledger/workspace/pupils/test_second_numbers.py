@@ -18,6 +18,8 @@ from tests.support.clerks import Clerk, exchange, give_names
 from tests.support.pupil_changes import at_work
 from tests.support.register_pupils import pupil
 
+pytestmark = pytest.mark.slow
+
 ALENA, OMAR = "Сказкина Алёна", "Moss Omar"
 NOTICE = ShownNotice(text_hash=bytes(32), shown_on=date(2024, 9, 1))
 
@@ -52,7 +54,6 @@ def set_number(clerk: Clerk, number: str) -> None:
         session.store_names(session.known_pupil("7a-01").with_second_number(number))
 
 
-@pytest.mark.slow
 def test_second_numbers_tell_namesakes_apart_in_later_files_and_in_lists(clerk: Clerk) -> None:
     take_list(clerk, f"{OMAR};004102;A2", f"{OMAR};004103;A3")
     assert not any(b"00410" in record.owner_part + record.shown_part for record in clerk.records())
@@ -96,7 +97,6 @@ def test_a_number_that_two_colleagues_gave_to_two_pupils_finds_nobody() -> None:
     assert "N1" not in by_number([pupil(1, second_number="N1"), pupil(2, second_number="N1")])
 
 
-@pytest.mark.slow
 def test_colleagues_get_each_change_of_a_number_and_clubs_get_none(clerk: Clerk, colleague: Clerk) -> None:
     set_number(clerk, "004101")
     give_names(clerk, colleague)
@@ -119,7 +119,6 @@ def test_neither_an_earlier_line_nor_a_teacher_changes_a_number(clerk: Clerk) ->
     assert numbers(clerk) == {"7a-01": "004101"}
 
 
-@pytest.mark.slow
 def test_the_number_goes_with_the_enrolment(clerk: Clerk) -> None:
     take_list(clerk, f"{OMAR};004102;A2")
     clerk.type("withdraw", clerk.entries()[-1].entry_id.hex(), "--reason", "entered_in_error", "--yes")

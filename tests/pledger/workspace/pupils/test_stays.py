@@ -16,7 +16,7 @@ from tests.support.clerks import RESULTS, ROSTER_2024, Clerk, exchange
 from tests.support.office_client import unlocked_office
 from tests.support.pupil_changes import at_work
 
-pytestmark = pytest.mark.usefixtures("since_2024", "two_marks")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("since_2024", "two_marks")]
 
 
 def leave_and_return(clerk: Clerk, local_id: str) -> None:
@@ -31,7 +31,6 @@ def stays(clerk: Clerk, local_id: str) -> list[str]:
     return [stay.left_on for stay in earlier_stays(pupils, pupils[local_id])]
 
 
-@pytest.mark.slow
 def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_stays_are_separated(
     clerk: Clerk,
 ) -> None:
@@ -49,7 +48,6 @@ def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_st
     assert len(clerk.entries()) == signed
 
 
-@pytest.mark.slow
 def test_a_joining_and_its_undoing_reach_colleagues_and_outlast_older_lines(
     clerk: Clerk, colleague: Clerk
 ) -> None:

@@ -215,6 +215,7 @@ def test_the_newest_accepted_entry_is_found_after_entries_were_sent_one_by_one(s
         assert newest_accepted(sender.path) == entry.entry_id
 
 
+@pytest.mark.slow
 def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None:
     """With the staff key, any piece of an old row could be decrypted.
 

@@ -60,6 +60,7 @@ def reader(tmp_path: Path) -> Reader:
     return made
 
 
+@pytest.mark.slow
 def test_new_entries_grants_cards_and_revocations_are_read_alone(reader: Reader) -> None:
     log = reader.log
     assert not reader.reads_all()

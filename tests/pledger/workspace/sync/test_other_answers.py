@@ -9,6 +9,8 @@ import pytest
 from tests.support.clerks import NOTICE, ROSTER, Clerk
 from tests.support.web_pages import PAGE, WebPages
 
+pytestmark = pytest.mark.slow
+
 GATEWAY = "application/problem+json; charset=utf-8"
 """Of a gateway that writes problem documents as a node does, with fields of the same names."""
 ANSWERS = [
