@@ -327,11 +327,11 @@ def test_a_lying_node_plants_no_record(clerk: Clerk) -> None:
             )
             yield
 
-    lies = [
-        [changed("copies", with_forged), origin_of_mark()],
-        [changed("copies", with_forged), origin_of_mark(), changed("origin", with_forged_hash)],
+    lies = [  # those about rights come first, because the workspace remembers rights that were once proven
         [changed("origin", lambda _: {"grants": [own_grant]})],
         [changed("origin", lambda _: {"cards": []})],
+        [changed("copies", with_forged), origin_of_mark()],
+        [changed("copies", with_forged), origin_of_mark(), changed("origin", with_forged_hash)],
     ]
     for lie in lies:
         with ExitStack() as stack:
