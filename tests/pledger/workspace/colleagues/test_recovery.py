@@ -94,9 +94,9 @@ def member_of(clerk: Clerk, name: str, **scope: Any) -> Clerk:
     return clerk_of(clerk.agency, clerk.home.with_name(name), name)
 
 
-def new_key(clerk: Clerk, **scope: Any) -> Clerk:
-    """Return a new key that got the class register from a head who may read only awards."""
-    head = member_of(clerk, "head", role="deputy_head", kinds=("contest_award",))
+def new_key(clerk: Clerk, *, head_reads: str = "contest_award", **scope: Any) -> Clerk:
+    """Return a new key that got the class register from a head who may read only one kind of record."""
+    head = member_of(clerk, "head", role="deputy_head", kinds=(head_reads,))
     exchange(clerk, head)
     new = member_of(clerk, "new", **scope)
     exchange(head, new)
@@ -295,7 +295,8 @@ def changed(action: str, change: Callable[[dict[str, Any]], dict[str, Any]]) -> 
 
 
 def test_a_lying_node_plants_no_record(clerk: Clerk) -> None:
-    new, mark = new_key(clerk), mark_of(clerk, "5")
+    new = new_key(clerk, head_reads="sport_award")  # there is none, so nothing proves the clerk's rights yet
+    mark = mark_of(clerk, "5")
     forged = mark.shown_part.replace(b"q1", b"q2")
     forged_hash = parse_record(mark.owner_part, forged).hash
     opening = clerk.agency.scope_opening("clerk")
