@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import Any
 
 from ledger.crypto import VerifyMany
@@ -76,6 +77,10 @@ class ForkJudge:
         for log in self._logs:
             if log.is_whole:
                 self._judge_branch(log, closed)
+
+    @cached_property
+    def _suspect_eras(self) -> frozenset[int]:
+        return repair.suspect_eras(self._standing)
 
     def _live(self, logs: Iterable[LogVerifier]) -> list[LogVerifier]:
         return [log for log in logs if log.is_whole and not self._standing.is_void(log.head)]
@@ -175,7 +180,7 @@ class ForkJudge:
             log.found.add(
                 "log.late_entry", f"entry {entry_id.hex()}, found after the repair, is not in the log"
             )
-        if repair.is_log_key_suspect(self._standing, log.origin.era):
+        if log.origin.era in self._suspect_eras:
             log.found.downgrade_rules({"log.late_entry"})
 
     def _warn_of_false_witnesses(
