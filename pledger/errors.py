@@ -143,6 +143,15 @@ class ListMalformed(Malformed):
         self.problems = tuple(problems)
 
 
+class SchemaMistakes(Malformed):
+    """A record schema or a kinds file cannot be used; ``problems`` has all mistakes."""
+
+    def __init__(self, file: str, mistakes: Sequence[str]) -> None:
+        """Create the error from the texts of the mistakes, each of which names its key."""
+        super().__init__("{file} cannot be used: correct the mistakes above", file)
+        self.problems = tuple(CellProblem(file=file, text=mistake) for mistake in mistakes)
+
+
 def no_list(file: str, text: str, *, row: int | None = None, value: str = "") -> ListMalformed:
     """Return a `ListMalformed` that says with ``text`` why a whole file cannot be imported."""
     return ListMalformed([CellProblem(file=file, row=row, value=value, text=text)])
@@ -182,7 +191,7 @@ class RowsLeftOut(LedgerError):
         self.problems = tuple(problems)
 
 
-PROBLEMATIC = (ListMalformed, ListRefused, RowsLeftOut)
+PROBLEMATIC = (ListMalformed, ListRefused, RowsLeftOut, SchemaMistakes)
 """The errors that have a list of `CellProblem`."""
 
 

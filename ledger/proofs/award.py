@@ -17,22 +17,18 @@ from ledger.records.credential import SignedAward, parse_award
 def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
     """Return the proof in a file, and the award (a credential for digital wallets) that wraps it, if any.
 
-    Proof and signature are not checked yet. Raises `Malformed` for a changed file, and `VerificationError` if
-    the award's text is not that of its record.
+    Proof, signature and text are not checked yet. Raises `Malformed` for a changed file.
     """
     proof, signed = parse_award(data) if data.lstrip().startswith(b"{") else (data, None)
     if signed is not None:
-        shown = parse_record_proof(proof).shown
-        texts = [award_texts(shown.kind, shown.fields, language) for language in LANGUAGES]
-        if signed.award.texts not in texts:
-            raise VerificationError("the text of this award does not match its record in the ledger")
+        parse_record_proof(proof)  # a bare receipt has no record to compare the text with
     return proof, signed
 
 
 def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequence[Roster]) -> None:
     """Raise `VerificationError` unless the agency's node signed the award.
 
-    The issuer's name and the explanation must also match a roster.
+    The text must also match the record, and the issuer's name and the explanation a roster.
 
     ``system_keys`` are those of all cards of the record's agency. ``rosters`` are all versions, so an award
     stays valid after the agency's title or the kind's explanation has changed.
@@ -46,8 +42,13 @@ def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequ
             "of the log",
             agency,
         )
-    kinds = (roster.record_schema.kinds[name] for roster in rosters if name in roster.record_schema.kinds)
+    kinds = [roster.record_schema.kinds[name] for roster in rosters if name in roster.record_schema.kinds]
+    texts = (
+        award_texts(name, found.shown.fields, language, kind.labels)
+        for kind in kinds
+        for language in LANGUAGES
+    )
     is_explained = any(signed.award.narrative in kind.explanation.values() for kind in kinds)
     is_named = any(signed.award.issuer_name == roster.titles.get(agency) for roster in rosters)
-    if not (is_explained and is_named):
+    if not (signed.award.texts in texts and is_explained and is_named):
         raise VerificationError("the text of this award does not match its record in the ledger")

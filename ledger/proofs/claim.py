@@ -40,7 +40,7 @@ class Claim:
     record: RecordProof | None = None
     """A record that the entry's author has signed."""
     award: SignedAward | None = None
-    """The award around the record, whose text is that of the record."""
+    """The award around the record. Its text is checked with the rosters, which have the labels."""
 
     @property
     def agency(self) -> str:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ledger.schema.record_types import is_achievement
+from ledger.schema.record_types import in_language_or_first, is_achievement
 
 LANGUAGES = ("en", "ru")
 
@@ -89,8 +89,13 @@ class AwardTexts(NamedTuple):
     achievement_type: str
 
 
-def award_texts(kind: str, fields: Mapping[str, Any], language: str) -> AwardTexts:
-    """Return the texts of a record's award in one of the `LANGUAGES`. Lines are copied unchanged."""
+def award_texts(
+    kind: str, fields: Mapping[str, Any], language: str, labels: Mapping[str, Mapping[str, str]] | None = None
+) -> AwardTexts:
+    """Return the texts of a record's award in one of the `LANGUAGES`. Lines are copied unchanged.
+
+    ``labels`` are those of the kind's own fields. No roster of format 1 has any, so its awards read as ever.
+    """
     side = LANGUAGES.index(language)
 
     def words(name: str, value: object) -> str:
@@ -101,7 +106,8 @@ def award_texts(kind: str, fields: Mapping[str, Any], language: str) -> AwardTex
         forms[side].format(words(name, fields[name])) for name, forms in _FIELDS.items() if name in fields
     ]
     others = sorted(fields.keys() - {*_FIELDS, *_NOT_DESCRIBED})
-    description = "; ".join([*parts, *(f"{name}: {fields[name]}" for name in others)])
+    called = {name: in_language_or_first(label, language) for name, label in (labels or {}).items()}
+    description = "; ".join([*parts, *(f"{called.get(name, name)}: {fields[name]}" for name in others)])
     if is_achievement(fields):
         name = " — ".join(str(fields[name]) for name in ("result", "title") if name in fields)
         return AwardTexts(name, description, _TYPES.get(kind, "Award"))

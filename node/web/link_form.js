@@ -13,7 +13,7 @@
 /* global colouringOf -- portfolio.js */
 /* global Problem -- problem.js */
 /* global lineOf -- record_page.js */
-/* global isMark, levelOf, resultOf, studyYearText -- records.js */
+/* global isMark, levelOf, ownDetails, resultOf, studyYearText -- records.js */
 /* global PARTS_MAX, nameHash -- secrets.js */
 /* global isShowingForbidden, share -- shares.js */
 /* global decides, openSlipsOf, schoolOf, slipsOf, writeAddress -- slips.js */
@@ -171,7 +171,7 @@ function choiceRows(slip, first) {
 
 function recordChoice(record) {
   const when = record.fields.date ? dayText(record.fields.date, "short") : yearText(record.period);
-  const about = flat([resultOf(record), record.fields.category, when]).join(" · ");
+  const about = flat([resultOf(record), record.fields.category, ownDetails(record), when]).join(" · ");
   return [record.fields.title || lineOf(record), el("span", {class: "soft"}, about)];
 }
 

@@ -15,7 +15,6 @@ from cli.commands.agency.roster_text import (
     ballot_lines,
     ballot_value,
     describe_changes,
-    describe_first_schema,
     describe_members,
     last_write_text,
 )
@@ -28,6 +27,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted, unlock
 from cli.wording.answer import Part, Table
+from cli.wording.schema_text import describe_schema
 from ledger.days import hour_text
 from ledger.errors import Malformed
 from ledger.governance.differences import differences
@@ -50,6 +50,7 @@ from node.admin.membership.log_ends import (
 from node.admin.membership.roster_drafts import (
     check_draft,
     check_retention,
+    check_schema,
     find_previous,
 )
 from node.admin.membership.roster_votes import (
@@ -113,9 +114,11 @@ def sign_roster(
             "give an agency's directory with --dir",
             roster.version - 1,
         )
+    else:
+        check_schema(None, roster)
     content = describe_keys(roster)
     if previous is None:
-        content += [kinds_table(roster), *describe_first_schema(roster)]
+        content += [kinds_table(roster), *describe_schema(roster.record_schema_json)]
     else:
         content += describe_changes(previous, roster)
     if recovery_key_file is not None:

@@ -78,6 +78,8 @@ def correct_command(
 
     To remove a field, give it without a value, such as result=.
     """
+    if not offline:
+        session.follow()  # a vote may have added a field or a choice
     corrector = Corrector(session)
     old = corrector.find(name.lower(), offline=offline)
     cells = with_today(cells, session.record_schema.kinds[old.kind])

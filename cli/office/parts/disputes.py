@@ -8,8 +8,9 @@ from cli.office.parts.fields import line_about
 from cli.office.web.answers import in_address
 from cli.office.web.render import day, mark_text, word
 from ledger.records.record import Record
-from pledger.i18n import say
+from pledger.i18n import quoted, say
 from pledger.protocol.signed_request import WHOLE_RECORD
+from pledger.spoken import is_own_field, spoken
 from pledger.workspace.model.pupil import Pupil
 from pledger.workspace.reports.view import WorkspaceView
 
@@ -48,9 +49,9 @@ class DisputedRecord:
         if self.is_unwanted:
             text = say("The family asks you to withdraw this record.")
         elif self.wrong_field:
-            text = say(
-                "The family says that this detail is wrong: {field}.", word(self.wrong_field, "wrong_field")
-            )
+            name = self.wrong_field
+            field = quoted(spoken("label", name)) if is_own_field(name) else word(name, "wrong_field")
+            text = say("The family says that this detail is wrong: {field}.", field)
         if self.answered_on:
             text += " " + say("Reply sent on {day}: the record is correct.", day(self.answered_on))
         return text

@@ -45,9 +45,8 @@ from cli.office.web.render import draw
 from cli.office.web.routes import Route
 from cli.office.web.sender import OutboxSender
 from cli.office.web.state import Office
-from cli.office.web.wording import WORDING
 from pledger.base import system
-from pledger.i18n import LANGUAGES, Language, use, use_wording
+from pledger.i18n import LANGUAGES, Language, use
 from pledger.look.style import source_hash, style_sheet
 
 SWEEP_S = 5.0
@@ -332,7 +331,7 @@ class Server:
             "message": None,
             "remarks": (),
         }
-        use_wording(WORDING[self.office.sort])
+        self.office.use_wording()
         text = draw(page.template, {**shared, **page.values})
         status = page.status
         if again and again.form:
@@ -356,7 +355,7 @@ class Server:
 def _run_screen(route: Route, office: Office, request: PageRequest) -> Answer:
     """Call a page function and return its answer, or an error page if the function raises."""
     try:
-        use_wording(WORDING[office.sort])
+        office.use_wording()
         return route.run(office, request)
     except Exception as error:  # noqa: BLE001 - the page describes the error, and the user can go on
         return page_about(error)

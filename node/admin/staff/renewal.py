@@ -171,7 +171,7 @@ def check_room_for_grants(authority: Authority, grants: Iterable[StaffGrant]) ->
 def plan_widening(
     grants: Iterable[StaffGrant], schemas: Sequence[RecordSchema], today: date
 ) -> list[Widening]:
-    """Return the grants that were made with ``--kinds all``, but lack kinds that their role can now read.
+    """Return the grants that were made with ``--kinds all``, but lack kinds that their role can now use.
 
     ``schemas`` are the ledger's record schemas, the newest last. A grant stores only a list of kinds, so it
     qualifies if that list equals what ``all`` meant at some time. Expired grants, and grants without kinds,
@@ -183,8 +183,7 @@ def plan_widening(
     for grant in current:
         role = grant.scope.role
         named = frozenset(grant.scope.kinds)
-        read = (name for name, kind in schemas[-1].kinds.items() if role in kind.reading_roles)
-        added = tuple(name for name in read if name not in named)
+        added = tuple(name for name in kinds_of_role(schemas[-1], role) if name not in named)
         if named and added and named in meanings[role]:
             scope = replace(grant.scope, kinds=tuple(sorted(named.union(added))))
             wider = replace(grant, scope=scope, first_day=max(today, grant.first_day))

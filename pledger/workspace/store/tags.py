@@ -33,6 +33,10 @@ class Tags:
         Without ``record_schema`` no record has a fact: the records of registrars are about no pupil.
         """
         self._mac = hashlib.blake2b(key=key, digest_size=TAG_BYTES)
+        self.use_schema(record_schema)
+
+    def use_schema(self, record_schema: RecordSchema | None) -> None:
+        """Take the key fields of the kinds from this schema. No vote changes those of an existing kind."""
         self._record_schema = record_schema
         self._identities: dict[bytes, bytes | None] = {}
 
