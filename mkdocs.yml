@@ -54,6 +54,7 @@ nav:
           - Your child's portfolio: FAMILY.md
       - Operators:
           - Running a node: OPERATOR.md
+          - Your own kinds of records: OWN_KINDS.md
           - Forks and stolen keys: ERAS.md
           - PostgreSQL: POSTGRESQL.md
           - Containers: repository/docker/README.md

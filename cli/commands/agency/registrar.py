@@ -210,9 +210,8 @@ def renew_command(
     grants and grants that expired more than 30 days ago are skipped. First revoke the keys of staff who have
     left.
 
-    --widen is for grants of all kinds. In release 0.1.0 they covered only the kinds that a role writes, so a
-    head teacher could not read marks. A change of the record schema can also leave them incomplete. The role
-    and the expiry date stay the same. Grants of no kinds, or of a list of kinds, do not change.
+    --widen is for grants of all kinds: it adds the kinds that a vote has added since. The role and the expiry
+    date stay the same. Grants of no kinds, or of a list of kinds, do not change.
     """
     from cli.commands.agency.agency_prompts import warn_of_ending_rights
     from node.admin.staff.grants import newest_authority, open_agency
