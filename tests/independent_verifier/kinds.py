@@ -1,12 +1,12 @@
 """The independent verifier, sections 7.3 and 14.2 (step 5) of docs/FORMAT.md: a record fits its kind.
 
-It leaves out the field rules of docs/PROTOCOL.md.
+It leaves out the field rules of docs/PROTOCOL.md. Of a schema's form it checks only what the formats differ in.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from jsonschema import Draft202012Validator, FormatChecker, ValidationError, validators
@@ -14,6 +14,8 @@ from jsonschema import Draft202012Validator, FormatChecker, ValidationError, val
 from tests.independent_verifier.formats import is_text, words
 
 WITHDRAWALS = [{"reason_code": code} for code in words("entered_in_error misfiled decision_changed court")]
+SHARED = words("title category result level awarded_by date hours document_no evidence_hash")
+WORD = "[a-z0-9][a-z0-9_.-]{0,39}"
 LETTERS = "A-Za-zÀ-ÖØ-öø-žȘ-țΆΈ-ΊΌΎ-ΡΣ-ώЀ-ҁҊ-ӿḀ-ỹ"
 SIGNS = re.escape(""".,:;!?¡¿…'’‘"«»“”„()[]&+*#№§%°ºª×½£€$₽®™♭♯/–—-""")
 NOT_IN_A_LINE = r"[0-9](?:[ ().–—-]{0,2}[0-9]){9}|://|[Ww]{3}\.|[A-Za-z]\.[A-Za-z]{2,6}/"
@@ -35,19 +37,69 @@ def match_whole(validator: Any, pattern: str, value: Any, schema: Any) -> Iterat
 Validator = validators.extend(Draft202012Validator, {"pattern": match_whole})
 
 
-def fits(record: dict[str, Any], leaf: dict[str, Any], roster: dict[str, Any]) -> bool:
-    kind = roster["record_schema"]["kinds"].get(record["kind"])
-    if kind is None:
-        return False
+def parts_of(form: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield a schema form, and all forms within it."""
+    yield form
+    inner = [*form.get("properties", {}).values(), *(one["then"] for one in form.get("allOf", ()))]
+    for part in filter(None, (form.get("items"), *inner)):
+        yield from parts_of(part)
+
+
+def is_texts(value: Any, is_good: Callable[[Any], bool]) -> bool:
+    return bool(value) and all(is_text(key, "[a-z]{2,3}") and is_good(text) for key, text in value.items())
+
+
+def is_of_format(name: str, kind: dict[str, Any], number: int) -> bool:
+    parts = list(parts_of(kind["schema"]))
+    lines = [word for part in parts for word in part.get("enum", ()) if not is_text(word, WORD)]
+    explanation, labels = kind["explanation"], kind.get("labels", {})
+    if number == 1:
+        names = [name, *(field for part in parts for field in part.get("properties", ()))]
+        is_explained = set(explanation) == {"ru", "en"} and re.search("[а-я]", explanation["ru"])
+        has_score = any("score" in one.split("_") for one in names)
+        return bool(is_explained) and not (lines or has_score or {"title", "labels"} & set(kind))
+    texts = [*labels.values(), *([kind["title"]] if "title" in kind else [])]
+    return (
+        all(map(is_short_line, lines))
+        and all(is_texts(one, is_short_line) for one in texts)
+        and is_texts(explanation, lambda text: is_text(text, r"[^\x00-\x1f\x7f]{20,600}"))
+        and kind.get("labels") != {}
+        and set(labels) <= set(kind["schema"]["properties"]) - set(SHARED)
+    )
+
+
+def is_short_line(value: Any) -> bool:
+    return is_line(value) and len(value) <= 120
+
+
+def fitting_kind(record: dict[str, Any], roster: dict[str, Any]) -> dict[str, Any] | None:
+    """Return the record's kind in a version, if its fields and period fit."""
+    kinds = roster["record_schema"]["kinds"]
+    kind = kinds.get(record["kind"])
+    if kind is None or not all(is_of_format(*one, roster["format"]) for one in kinds.items()):
+        return None
     schema = Validator(kind["schema"], format_checker=FORMATS)
     if record["fields"] not in WITHDRAWALS and not schema.is_valid(record["fields"]):
+        return None
+    return kind if is_period(record["period"], record["fields"].get(kind["period_from"])) else None
+
+
+def wording(record: dict[str, Any], adopted: int, versions: list[dict[str, Any]]) -> tuple[Any, Any]:
+    """Return the title and the labels of a record; ``adopted`` is the version of its log at its leaf."""
+    ordered = [*versions[adopted - 1 :], *reversed(versions[: adopted - 1])]
+    kind = next(filter(None, (fitting_kind(record, roster) for roster in ordered)))
+    return kind.get("title", {}), kind.get("labels", {})
+
+
+def fits(record: dict[str, Any], leaf: dict[str, Any], roster: dict[str, Any]) -> bool:
+    kind = fitting_kind(record, roster)
+    if kind is None:
         return False
     variant = kind.get("variant")
     is_variant = variant and record["fields"].get(variant["field"]) in variant["values"]
     writers = variant["writers"] if is_variant else kind["writers"]
     is_system = leaf["who"].is_system(leaf["author"])
-    may_write = any((role == "system") == is_system for role, _ in writers)
-    return may_write and is_period(record["period"], record["fields"].get(kind["period_from"]))
+    return any((role == "system") == is_system for role, _ in writers)
 
 
 def is_period(period: str, dated: str | None) -> bool:

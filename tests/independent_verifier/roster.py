@@ -66,7 +66,9 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
         json.dumps(v, ensure_ascii=False).encode()
     except ValueError:
         raise Bad from None
-    need(type(v) is dict and set(v) == set(TOP))
+    need(type(v) is dict and set(v) - {"format"} == set(TOP))
+    need("format" not in v or is_int(v["format"], 2, 2))
+    v.setdefault("format", 1)
     need(is_text(v["ledger"], NAME) and is_int(v["version"], 1, 10**6))
     need(v["prev"] is None if v["version"] == 1 else is_text(v["prev"], HEX32))
     need(type(v["agencies"]) is list and 1 <= len(v["agencies"]) <= 1000)
@@ -121,7 +123,7 @@ def check_quorum(old: dict[str, Any], new: dict[str, Any], raw: bytes) -> None:
     n, voters = len(old["roots"]), set(old["keys"])
     changed = [name for name, key in old["roots"].items() if new["roots"].get(name) != key]
     both = {old["recovery"], new["recovery"]}
-    is_rest_same = all(old[key] == new[key] for key in ("record_schema", "last_write_day")) and (
+    is_rest_same = all(old[key] == new[key] for key in ("format", "record_schema", "last_write_day")) and (
         None in both or len(both) == 1
     )
     titles = {member["id"]: member["title"] for member in old["agencies"]}

@@ -15,8 +15,9 @@ from ledger.proofs.judge import judge
 from ledger.verify.report import Level
 from ledger.verify.trust import TrustedSource
 from tests.independent_verifier import record
-from tests.independent_verifier.excerpt import Excerpt
+from tests.independent_verifier.excerpt import Excerpt, Joined
 from tests.independent_verifier.formats import Bad
+from tests.independent_verifier.kinds import wording
 from tests.independent_verifier.roster import parse_roster
 
 ID_BYTES = 32
@@ -78,4 +79,17 @@ class BothJudges(OurJudge):
         result = record.judge(claim, self._theirs, level)
         theirs = result if isinstance(result, set) else Place(*result)
         assert ours == theirs, f"our verdict is {ours}, and the second verifier's {theirs}"
+        if claim.record and isinstance(ours, Place):
+            assert self.wording(data) == self._their_wording(claim)
         return ours
+
+    def wording(self, data: bytes) -> tuple[object, object]:
+        """Return the title and the labels with which we show a proven record."""
+        proven = judge(claim_in(data), Answers(ledger=self._ledger, views=self.accepted), "leaf")
+        assert not isinstance(proven, list), proven
+        return proven.kind.title, proven.kind.labels
+
+    def _their_wording(self, claim: record.Claim) -> tuple[object, object]:
+        log = self._theirs[0] if len(self._theirs) == 1 else Joined(self._theirs)
+        leaf = next(leaf for leaf in log.leaves if leaf["id"] == claim.entry_id)
+        return wording(claim.record, leaf["who"].roster["version"], log.versions)
