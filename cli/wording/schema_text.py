@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 
+from ledger.errors import Malformed
 from ledger.governance.differences import Difference, compare_json, json_text
 from ledger.json_reader import Json
 from ledger.schema.fields import Schema, expected
@@ -35,34 +37,36 @@ _DESCRIBED = (
 
 def describe_schema(value: dict[str, Json]) -> list[str]:
     """Return how the record schema of a new ledger differs from the most similar one in this program."""
-    article = value["kinds"]["enrolment"]["article"]
+    texts = [_beside_country(value, country) for country in COUNTRIES]
+    if "enrolment" in value["kinds"]:
+        texts.append(_beside_own_frame(value))
+    return min(texts, key=len)
+
+
+def _beside_country(value: dict[str, Json], country: str) -> list[str]:
+    if lines := [f"  {line}" for line in schema_changes(default_schema_json(country), value)]:
+        return [say('The record schema differs from the standard schema "{country}":', country), *lines]
+    return [say('The record schema is the standard schema "{country}".', country)]
+
+
+def _beside_own_frame(value: dict[str, Json]) -> list[str]:
     is_school = has_classes(parse_record_schema(value).kinds)
-    standards = {country: default_schema_json(country) for country in COUNTRIES}
-    standards[""] = own_frame(value["acts"], article, is_school=is_school)
-    lines_by_country = {country: list(schema_changes(one, value)) for country, one in standards.items()}
-    country = min(
-        standards, key=lambda name: sum(not line.startswith(" ") for line in lines_by_country[name])
-    )
-    lines = [f"  {line}" for line in lines_by_country[country]]
-    if not country:
-        heading = (
-            say("A ledger with classes, marks and attendance.")
-            if is_school
-            else say("A ledger without classes.")
-        )
-        laws = (_law_text(act) for act in value["acts"].values())
-        return [heading, *(say("Law: {law}.", law) for law in laws), *lines_by_country[country]]
-    if not lines:
-        return [say('The record schema is the standard schema "{country}".', country)]
-    return [say('The record schema differs from the standard schema "{country}":', country), *lines]
+    frame = own_frame(value["acts"], value["kinds"]["enrolment"]["article"], is_school=is_school)
+    return [
+        say("A ledger with classes, marks and attendance.")
+        if is_school
+        else say("A ledger without classes."),
+        *(say("Law: {law}.", _law_text(act)) for act in value["acts"].values()),
+        *schema_changes(frame, value),
+    ]
 
 
 def schema_changes(before: dict[str, Json], after: dict[str, Json]) -> Iterator[str]:
     """Yield all changes between two record schemas, except those of the lists that follow from the kinds."""
-    is_unchanged = before == after  # then a list that has always been incomplete is no news
-    for difference in compare_json(
-        before if is_unchanged else with_lists(before, after), after, "record_schema"
-    ):
+    with suppress(Malformed):  # a schema without these lists is compared as it is
+        if with_lists(after) == after:
+            before = with_lists(before, after)
+    for difference in compare_json(before, after, "record_schema"):
         match difference.names:
             case [_, "kinds", name] if difference.before is None and name in after["kinds"]:
                 yield from _new_kind_lines(name, after)
@@ -158,7 +162,7 @@ def _plain_values(part: Schema) -> str:
 
 
 def _rights_text(rights: list[list[str]]) -> str:
-    texts = (role if purpose == "portfolio" else f"{role} for {purpose}" for role, purpose in rights)
+    texts = (role if purpose == "portfolio" else f"{role} ({purpose})" for role, purpose in rights)
     return ", ".join(texts) or say("nobody")
 
 

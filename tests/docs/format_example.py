@@ -141,6 +141,7 @@ class Example:
     def _roster(self) -> Roster:
         agencies = {AGENCY: key("root").public_key}
         raw = format_roster(
+            format=1,  # the example has stayed the same since release 0.1.0
             ledger=LEDGER,
             agencies=agencies,
             record_schema=RECORD_SCHEMA,

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 MAY_STAY = {
     "It holds only the program's own texts and tables.": """
-        _date_fields _templates _template _page page_at _script security_headers _translated sort_of _threads
+        _date_fields shipped_text _default_schema_text _names_of _templates _template _page page_at _script security_headers _translated sort_of _threads
         curricula _catalogue codes_of _own_names style_sheet icons letters_of column_of texts _usual_names
         Operation
     """,

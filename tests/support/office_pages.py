@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from tests.support.office_client import OfficeClient
 
 FORM_FIELD = "field-"
@@ -73,3 +75,12 @@ def check_column(office: OfficeClient, marks: dict[str, str]) -> str:
     for name, mark in marks.items():
         office.fill(name, mark)
     return office.press("Check it", scale="ru5")
+
+
+def certificate_of(office: OfficeClient, name: str) -> str:
+    """Make a certificate with all records of a pupil, and return its address."""
+    open_pupil(office, name)
+    office.get(f"{office.url.split('/', 4)[4]}/certificate")
+    office.press("Next", records=re.findall('name="records" value="([^"]+)"', office.html))
+    [address] = re.findall('href="([^"]+/check#[0-9a-f]{32})"', office.html)
+    return str(address)

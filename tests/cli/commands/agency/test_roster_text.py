@@ -59,7 +59,17 @@ CHANGES: dict[str, tuple[Change, list[str]]] = {
     "flag": (lambda value: kind(value).update(school_bound=False), ["school_bound: no instead of yes"]),
     "field": (
         lambda value: kind(value)["schema"]["properties"].update(sitting={"enum": ["first", "second"]}),
-        ['sitting: add (enum ("first", "second"))'],
+        ["Add a field to subject_result: sitting (sitting, optional): one of first, second"],
+    ),
+    "choice": (
+        lambda value: kind(value, "project")["schema"]["properties"]["level"]["enum"].append("world"),
+        ['project / level / choices: add "world"'],
+    ),
+    "what a kinds file cannot say": (
+        lambda value: value["record_schema"]["kinds"].update(
+            club=kind(value, "project") | {"past_dates": []}
+        ),
+        ['club / past_dates: remove "date"'],
     ),
     "law": (
         lambda value: value["record_schema"]["acts"]["273-fz"].update(number="1\u200b"),
@@ -67,7 +77,7 @@ CHANGES: dict[str, tuple[Change, list[str]]] = {
     ),
     "kind": (
         lambda value: value["record_schema"]["kinds"].update(club_award=kind(value, "contest_award")),
-        ["Add the kind of record club_award", "Let guardian read club_award", "retention_months: add 120"],
+        ['"Olympiad or contest"', "(club_award)", "Read by: guardian", "Kept for 10 years", "renew --widen"],
     ),
 }
 """A change of the roster's JSON, and what the voter must read about it."""

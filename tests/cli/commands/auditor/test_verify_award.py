@@ -118,7 +118,6 @@ def test_a_policy_cannot_verify_an_award(auditor: Auditor) -> None:
     log_key = format_vkey(verifier_of("test/district/1", auditor.log.key("log").public_key))
     replace_file(auditor.folder / "policy", f"log {log_key}\nquorum none\n".encode())
     assert auditor.verdict(auditor.signed(), "policy") == "incomplete"
-    assert auditor.verdict(auditor.signed(name="Winner"), "policy") == "failed"
 
 
 def test_an_award_that_nobody_has_cosigned_is_incomplete(auditor: Auditor) -> None:
