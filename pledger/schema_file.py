@@ -8,10 +8,9 @@ from pathlib import Path
 from ledger.errors import Malformed
 from ledger.governance.roster import ROSTER_BYTES_MAX, Roster
 from ledger.json_reader import Json, parse_json
-from ledger.schema.changes import schema_mistakes
+from ledger.schema.changes import parse_proposed, schema_mistakes
 from ledger.schema.kinds_file import COUNTRIES, compile_kinds, default_schema_json
 from ledger.schema.program_kinds import with_lists
-from ledger.schema.record_types import parse_record_schema
 from pledger.base.files import is_file, read_file
 from pledger.errors import SchemaMistakes, Usage
 
@@ -42,7 +41,7 @@ def read_record_schema(source: str, present: Roster | None = None) -> dict[str, 
 def _complete_json(value: dict[str, Json], present: Roster | None) -> tuple[dict[str, Json], Sequence[str]]:
     """Return a schema in JSON with the lists that follow from its kinds, and its mistakes."""
     try:
-        parse_record_schema(value)
+        parse_proposed(value)
         value = with_lists(value)
         return value, schema_mistakes(value, present.record_schema if present else None)
     except Malformed as error:

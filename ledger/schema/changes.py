@@ -49,12 +49,9 @@ _WIDER = {"minimum": min, "minItems": min, "maximum": max, "maxItems": max, "max
 def schema_mistakes(proposed: dict[str, Json], present: RecordSchema | None) -> list[str]:
     """Return all that is wrong with a proposed record schema; ``present`` is None for a new ledger.
 
-    Each mistake begins with its key. Raises `Malformed` if ``proposed`` is no record schema at all.
+    Each mistake begins with its key. Raises `Malformed` as `parse_proposed` does.
     """
-    kinds = parse_record_schema(proposed).kinds
-    if missing := [name for name in _NEEDED_KINDS if name not in kinds]:
-        text = Sentence("kinds: the program needs these kinds too: {kinds}. Copy them from a drafted roster")
-        return [Sentence(text, ", ".join(missing))]
+    kinds = parse_proposed(proposed).kinds
     old_kinds = present.kinds if present else {}
     mistakes = list(_label_mistakes(kinds))
     if with_lists(proposed) != proposed:
@@ -64,6 +61,17 @@ def schema_mistakes(proposed: dict[str, Json], present: RecordSchema | None) -> 
         if name in old_kinds:
             mistakes += _narrowings(old_kinds[name], kind)
     return mistakes
+
+
+def parse_proposed(value: dict[str, Json]) -> RecordSchema:
+    """Parse a record schema; raise `Malformed` if it is invalid, or lacks a kind that the program needs."""
+    kinds = value.get("kinds")
+    if isinstance(kinds, dict) and (missing := [name for name in _NEEDED_KINDS if name not in kinds]):
+        raise Malformed(
+            "kinds: the program needs these kinds too: {kinds}. Copy them from a drafted roster",
+            ", ".join(missing),
+        )
+    return parse_record_schema(value)
 
 
 def check_field_name(name: str, path: str) -> None:

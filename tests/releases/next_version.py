@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import sys
@@ -9,11 +10,10 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import count
-from typing import Any
 
 import pytest
 
-from ledger.schema import record_types
+from ledger.schema import kinds_file
 from node.records.store import datakeys
 from node.store import logs
 from pledger.workspace.store import database
@@ -31,14 +31,15 @@ def _step(table: str) -> tuple[str, ...]:
 @contextmanager
 def next_version() -> Iterator[None]:
     """Let the block run the later version."""
-    shipped = record_types._read_shipped
+    shipped = kinds_file._default_schema_text
 
-    def changed(name: str) -> dict[str, Any]:
+    def changed(country: str) -> str:
         """Let prizes rest on another law, and need a new field."""
-        value = shipped(name)
-        field = {"required": ["title", "date", "hours"]}
-        value["kinds"]["contest_award"] |= {"act": next(iter(value["acts"])), "schema": field}
-        return value
+        value = json.loads(shipped(country))
+        prize = value["kinds"]["contest_award"]
+        prize["act"] = list(value["acts"])[2]
+        prize["schema"]["required"].append("hours")
+        return json.dumps(value)
 
     with pytest.MonkeyPatch.context() as patch, ExitStack() as undo:
         for schema, table in ((logs.SCHEMA, "branch"), (datakeys.SCHEMA, "tag_secrets")):
@@ -46,7 +47,7 @@ def next_version() -> Iterator[None]:
             undo.callback(set_steps, schema.steps)
             set_steps((*schema.steps, _step(table)))
         patch.setattr(database, "STEPS", (*database.STEPS, ("PRAGMA cache_size = 1", *_step("entries"))))
-        patch.setattr(record_types, "_read_shipped", changed)
+        patch.setattr(kinds_file, "_default_schema_text", changed)
         yield
 
 
