@@ -13,10 +13,10 @@ from contextlib import suppress
 from ledger.errors import Malformed
 from ledger.governance.differences import Difference, compare_json, json_text
 from ledger.json_reader import Json
-from ledger.schema.fields import Schema, expected
-from ledger.schema.kinds_file import COUNTRIES, default_schema_json
+from ledger.schema.fields import expected
+from ledger.schema.kinds_file import COUNTRIES, OWN_LINE, default_schema_json
 from ledger.schema.program_kinds import blank_achievement, own_frame, with_lists
-from ledger.schema.record_types import SHARED_FIELDS, has_classes, is_achievement, parse_record_schema
+from ledger.schema.record_types import has_classes, parse_record_schema
 from ledger.sentence import Sentence
 from pledger.i18n import say, translated
 from pledger.spoken import spoken
@@ -30,7 +30,7 @@ _RIGHTS = {
 """The sentence for a changed permission, by the schema's list and whether the permission is added."""
 _DESCRIBED = (
     *("title", "explanation", "labels", "basis", "act", "article", "office", "retention_months"),
-    *("school_bound", "identity", "writers", "readers"),
+    *("school_bound", "identity", "writers", "readers", "schema", "properties", "required"),
 )
 """The members of a new kind that `_new_kind_lines` has sentences for."""
 
@@ -90,31 +90,30 @@ def _labels_new_fields(difference: Difference, path: list[str], before: dict[str
 def _new_kind_lines(name: str, schema: dict[str, Json]) -> Iterator[str]:
     """Yield a kind's title, explanation, fields and terms; and then whatever else its JSON has."""
     kind = schema["kinds"][name]
+    usual = blank_achievement()
     fields = kind["schema"]["properties"]
-    usual = blank_achievement() if is_achievement(fields) else {"schema": {"properties": {}}}
-    usual_fields = usual["schema"]["properties"]
-    told = [
-        field
-        for field, part in fields.items()
-        if field in kind["schema"]["required"] or part != usual_fields.get(field)
-    ]
-    untold = [spoken("label", field) for field in fields if field not in told]
+    shared = [field for field, part in usual["schema"]["properties"].items() if fields.get(field) == part]
+    optional = [field for field in shared if field not in kind["schema"]["required"]]
     lines = [
         _texts(kind["explanation"]),
-        *(_field_text(field, kind) for field in told),
-        *([say("Optional, as in all kinds: {fields}.", "; ".join(untold))] if untold else []),
-        *_terms_lines(kind, schema["acts"]),
+        *(_field_text(field, kind) for field in fields if field not in optional),
     ]
-    rest = {member: value for member, value in kind.items() if member not in _DESCRIBED}
-    plain = {field: part for field, part in fields.items() if _is_plain(part)}
-    usual["schema"] |= {"properties": usual_fields | plain, "required": kind["schema"]["required"]}
-    usual.pop("identity", None)
-    for difference in compare_json(usual, rest, f"record_schema.kinds.{name}"):
+    if optional:
+        lines.append(
+            say("Optional, as in all kinds: {fields}.", "; ".join(spoken("label", one) for one in optional))
+        )
+    lines += _terms_lines(kind, schema["acts"])
+    for difference in compare_json(_undescribed(usual), _undescribed(kind), f"record_schema.kinds.{name}"):
         if not difference.is_order:  # of `usual`, which nobody has seen
             lines += difference_lines(difference)
     title = f"{_texts(kind['title'])} ({name})" if "title" in kind else name
     yield say("Add the kind of record {kind}:", title)
     yield from (f"  {line}" for line in lines)
+
+
+def _undescribed(kind: dict[str, Json]) -> dict[str, Json]:
+    members = kind | kind["schema"]
+    return {member: value for member, value in members.items() if member not in _DESCRIBED}
 
 
 def _terms_lines(kind: dict[str, Json], acts: Mapping[str, Json]) -> Iterator[str]:
@@ -140,25 +139,9 @@ def _field_text(name: str, kind: dict[str, Json]) -> str:
     part = kind["schema"]["properties"][name]
     label = _texts(kind["labels"][name]) if name in kind.get("labels", ()) else spoken("label", name)
     need = say("required") if name in kind["schema"]["required"] else say("optional")
-    values = _in_words(part)
-    if name in SHARED_FIELDS and part == blank_achievement()["schema"]["properties"][name]:
-        values = translated(expected(part))
-    elif _is_plain(part):
-        values = _plain_values(part)
-    return f"{label} ({name}, {need}): {values}"
-
-
-def _is_plain(part: Schema) -> bool:
-    """Return whether a field has one of the forms that a kinds file can give it."""
-    is_line = part.get("format") == "line"
-    is_date = part == blank_achievement()["schema"]["properties"]["date"]
-    return is_line or is_date or part.keys() in ({"enum"}, {"type", "minimum", "maximum"})
-
-
-def _plain_values(part: Schema) -> str:
-    if part.get("format") == "line":
-        return say("a text, at most {most} characters long", part["maxLength"])
-    return translated(expected(part))
+    is_usual = part in (OWN_LINE, *blank_achievement()["schema"]["properties"].values())
+    is_plain = is_usual or part.keys() in ({"enum"}, {"type", "minimum", "maximum"})
+    return f"{label} ({name}, {need}): {translated(expected(part)) if is_plain else _in_words(part)}"
 
 
 def _rights_text(rights: list[list[str]]) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from ledger.errors import Malformed
 from ledger.json_reader import Json
 from ledger.schema.fields import Schema
+from ledger.schema.line import line_key
 from ledger.schema.program_kinds import program_schema, with_lists
 from ledger.schema.record_types import SHARED_FIELDS, Kind, RecordSchema, parse_record_schema
 from ledger.schema.vocabulary import ROLES, check_text
@@ -53,7 +54,7 @@ def schema_mistakes(proposed: dict[str, Json], present: RecordSchema | None) -> 
     """
     kinds = parse_proposed(proposed).kinds
     old_kinds = present.kinds if present else {}
-    mistakes = list(_label_mistakes(kinds))
+    mistakes = [*_title_mistakes(kinds), *_label_mistakes(kinds)]
     if with_lists(proposed) != proposed:
         mistakes.append(Sentence("kinds: the lists in access, consent, request or objection are incomplete"))
     for name, kind in kinds.items():
@@ -78,6 +79,15 @@ def check_field_name(name: str, path: str) -> None:
     """Raise `Malformed` if the program gives a meaning to this name, so that no own field can have it."""
     if name in _TAKEN_FIELDS or name.endswith(("_hash", "title")):
         raise Malformed("{path}: the program uses this name: choose another", path)
+
+
+def _title_mistakes(kinds: Mapping[str, Kind]) -> Iterator[str]:
+    """Yield a mistake for each kind that people could not tell from another."""
+    owners = dict[str, str]()
+    for name, kind in kinds.items():
+        for title in kind.title.values():
+            if (other := owners.setdefault(line_key(title), name)) != name:
+                yield Sentence("kinds.{kind}.title: {other} has this title too", kind=name, other=other)
 
 
 def _label_mistakes(kinds: Mapping[str, Kind]) -> Iterator[str]:

@@ -111,11 +111,15 @@ def test_a_vote_neither_brings_classes_nor_gives_a_field_a_second_label() -> Non
     assert vote(f'{DIPLOMA}fields.score.label = "Points"')[1] == ["kinds.diploma.fields.score.label"]
 
 
+def test_two_kinds_cannot_have_the_same_title() -> None:
+    assert vote(DIPLOMA.replace('"Diploma"', '"Graded Music Exam"'))[1] == ["kinds.diploma.title"]
+
+
 def test_a_schema_in_json_cannot_narrow_a_scale_or_leave_a_kind_out_of_the_access_records() -> None:
     present = parse_record_schema(default_schema_json())
     narrow = default_schema_json()
     narrow["kinds"]["subject_result"]["schema"]["allOf"][0]["then"]["properties"]["value"]["enum"].remove("2")
-    narrow["kinds"]["chess"] = narrow["kinds"]["project"]
+    narrow["kinds"]["chess"] = narrow["kinds"]["project"] | {"title": {"en": "Chess"}}
     keys = [mistake.partition(": ")[0] for mistake in schema_mistakes(narrow, present)]
     assert keys == ["kinds", "kinds.subject_result.fields.value"]
 
