@@ -19,7 +19,6 @@ from ledger.verify.report import InputKind
 _MEMBERS: Mapping[InputKind, Set[str]] = {
     "award": {"@context", "credentialSubject", "credentialStatus", "evidence", "proof"},
     "roster": {"final_heads", "recovery_key"},
-    "key": {"argon2id", "locked"},
 }
 """Any of these members decides the kind of a JSON file, whose parser then refuses all foreign members. Only a
 family's file may have members that this version does not know."""
@@ -34,7 +33,10 @@ def is_single(beginning: bytes) -> bool:
 
 
 def kind_of(data: bytes) -> InputKind:
-    """Return the kind of a single file. A damaged file gets the nearest kind, whose parser refuses it."""
+    """Return the kind of a single file. A damaged file gets the nearest kind, whose parser refuses it.
+
+    Raise `Malformed` for a key file.
+    """
     if is_evidence(data):
         return "evidence"
     if _CARD.match(data):
@@ -45,6 +47,8 @@ def kind_of(data: bytes) -> InputKind:
         members = parse_json(data, "file").keys()
     except Malformed:
         members = {name.decode() for name in re.findall(rb'"([@\w]+)"\s*:', data)}
+    if "argon2id" in members:
+        raise Malformed("nothing was verified: this is a key file, which no ledger can confirm")
     if members == {"@context", "evidence"}:
         return _kind_of_proof(data)
     kinds = (kind for kind, names in _MEMBERS.items() if names & members)

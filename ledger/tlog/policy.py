@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ledger.errors import Malformed, VerificationError
+from ledger.errors import Malformed
 from ledger.tlog.cosignature import cosigners
 from ledger.tlog.note import TYPE_COSIGNATURE, KeyName, Note, NoteVerifier, named, parse_vkey
 
@@ -71,25 +71,13 @@ def parse_policy(text: str) -> Policy:
     )
 
 
-def check_quorum(policy: Policy, note: Note) -> None:
-    """Raise `VerificationError` unless the policy's quorum has cosigned ``note``, a checkpoint."""
+def has_quorum(policy: Policy, note: Note) -> bool:
+    """Return whether the policy's quorum has cosigned ``note``, a checkpoint."""
     signed = cosigners(note, named(policy.witnesses.values()))
     met = {name: (witness.name, witness.key_id) in signed for name, witness in policy.witnesses.items()}
     for name, group in policy.groups.items():  # a group comes after its members
         met[name] = sum(met[member] for member in group.members) >= group.needed
-    if policy.quorum != NO_QUORUM and not met[policy.quorum]:
-        raise VerificationError(
-            "the checkpoint lacks the cosignatures of the policy's quorum {quorum}", policy.quorum
-        )
-
-
-def has_quorum(policy: Policy, note: Note) -> bool:
-    """Return whether the policy's quorum has cosigned ``note``, a checkpoint."""
-    try:
-        check_quorum(policy, note)
-    except VerificationError:
-        return False
-    return True
+    return policy.quorum == NO_QUORUM or met[policy.quorum]
 
 
 class _PolicyParser:

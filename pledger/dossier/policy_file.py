@@ -11,18 +11,13 @@ from pledger.base.files import read_file
 POLICY_BYTES_MAX = 1024 * 1024
 
 
-def read_policy(path: Path) -> Policy:
-    """Return the C2SP policy in a file; raise `Malformed` if it is invalid."""
+def read_witnesses(path: Path) -> Policy:
+    """Return the C2SP policy in a file; raise `Malformed` if it is invalid, or demands no cosignature."""
     text = read_file(path, bytes_max=POLICY_BYTES_MAX).decode("utf-8-sig", "replace")
     try:
-        return parse_policy(text)
+        policy = parse_policy(text)
     except Malformed as error:
         raise Malformed("{path}: {problem}", path=path, problem=error) from None
-
-
-def read_witnesses(path: Path) -> Policy:
-    """Return the policy in a file as `read_policy` does, but refuse one that demands no cosignature."""
-    policy = read_policy(path)
     if policy.quorum == NO_QUORUM:
         raise Malformed(
             '{path}: the policy says "quorum none", so it requires no cosignature: name a witness or a '

@@ -27,8 +27,6 @@ class Verdict(NamedTuple):
 VERIFIED = Verdict("verified", 0)
 SELF_SIGNED = Verdict("self-signed", 0)
 PROVEN = Verdict("proven", 0)
-UNDAMAGED = Verdict("undamaged", 0)
-MATCHES_POLICY = Verdict("matches-policy", 0)
 FAILED = Verdict("failed", 1)
 INCOMPLETE = Verdict("incomplete", 3)
 FORKED = Verdict("forked", 8)

@@ -83,7 +83,7 @@ class Doors:
         words += [self._place(given, f"more-{number}") for number, given in enumerate(attempt.more)]
         environment = {"PLEDGER_LANG": "en", "PLEDGER_HOME": None, "PLEDGER_DIR": None}
         if attempt.logs is not None:
-            option = [] if attempt.command == "show" else ["--log-keys"]
+            option = [] if attempt.command == "show" else ["--from"]
             words += [*option, self._place(attempt.logs, "logs")]
         if isinstance(attempt.trust, str):
             words += ["--ledger", attempt.trust]

@@ -20,7 +20,6 @@ from tests.forger.attempt import (
     ONE_SOURCE,
     PROVEN,
     SCOPE,
-    UNDAMAGED,
     VERIFIED,
     Attempt,
     Attempts,
@@ -79,7 +78,6 @@ def _honest_uses(source: str) -> Attempts:
     for kind in (*_SINGLE, *_OF_FAMILIES):
         yield _by_names(f"true/{kind}", logs, expected=VERIFIED)
     yield _by_names("true/evidence", logs, expected=PROVEN)
-    yield _by_names("true/key", None, trust="nothing", expected=UNDAMAGED)
     yield _by_names(logs, None, expected=VERIFIED)
 
 
@@ -137,7 +135,6 @@ def _in_each_place(name: str, trust: str) -> Attempts:
     for option in ("--earlier", "--witnesses"):
         yield _by_names("true/dossier", None, option, name, trust=trust)
     yield _by_names(name, None, "--earlier", "true/old-dossier", trust=trust)
-    yield _by_names(name, None, "--policy", "true/policy", trust=trust)
     yield _by_names(name, None, "--agency", "centre", trust=trust, command="log")
 
 

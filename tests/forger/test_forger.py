@@ -21,7 +21,6 @@ SHORT_STORIES = (
     "a_family_edits_its_file",
     "a_thief_renews_an_expired_key",
     "a_node_invents_a_fork",
-    "the_user_chooses_a_policy",
     "a_script_expects_an_award",
     "a_key_file_is_named_like_an_award",
 )

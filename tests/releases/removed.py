@@ -39,7 +39,7 @@ OLD_OPTIONS: dict[str, dict[str, str]] = {
     "staff recorded": _REGISTRAR,
     "staff renew": _REGISTRAR,
     "staff revoke": _REGISTRAR,
-    "verify": {"--since": "--earlier", "--keys": "--log-keys"},
+    "verify": {"--since": "--earlier", "--keys": "--from"},
     "workspace colleagues": {"--folder": "--shared-folder"},
 }
 """Maps the present name of a command to its renamed options, each from the old name to the new one."""
@@ -53,6 +53,7 @@ DROPPED = (
     "repair plan",
     "roster finish",
     "roster sign",
+    "verify --policy",
 )
 """The commands and options that have no successor with the same arguments."""
 DROPPED_RULES = ("record.hidden",)

@@ -16,7 +16,7 @@ FOLDER = ROOT / "tests/vectors/saved"
 SAVED = FOLDER / "records.json"
 PROOF = FOLDER / "proof-with-owner.json"
 LEDGER_ID = "095d24152bc8bb80d1ae9854bd1e051c017c96f93c76d19fa04e177ec11ac78f"
-TRUST = ("--log-keys", FOLDER / "dossier.zip", "--ledger", LEDGER_ID)
+TRUST = ("--from", FOLDER / "dossier.zip", "--ledger", LEDGER_ID)
 
 
 def test_an_old_saved_file_proves_each_record_and_no_completeness() -> None:

@@ -159,7 +159,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         [record] = clerk.ask("show", entry)["records"]
         proof = tmp_path / f"{entry}.json"
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
-        checked = clerk.ask("verify", proof, *ledger, "--log-keys", dossier, "--level", "certified")
+        checked = clerk.ask("verify", proof, *ledger, "--from", dossier, "--level", "certified")
         assert checked["verdict"] == "verified", checked
         waited = clerk.ask("prove", "--receipt", entry, "-o", tmp_path / "waited", "--timeout", "1")
         assert waited["certified"]
@@ -179,7 +179,7 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
     [record] = clerk.ask("show", entry)["records"]
     proof, ledger = town.folder / "proof", ("--ledger", town.district.world.ledger_id.hex())
     clerk.ask("prove", record["record"], "-o", proof)
-    keys = ("--log-keys", town.district.url)
+    keys = ("--from", town.district.url)
     assert clerk.ask("verify", proof, *ledger, *keys, "--level", "certified")["verdict"] == "verified"
 
 

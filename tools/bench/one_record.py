@@ -54,7 +54,7 @@ def works(scratch: Path, size: Size) -> Generator[Measurement, None, None]:
 def verify(scratch: Path, tree: Path, libraries: Path | None = None) -> float:
     """Verify the proof with the code in ``tree``, and return the command's processor time."""
     issuer, _ = filled.reopened(scratch, PAIR).values()
-    options = ("--ledger", issuer.invitation, "--log-keys", issuer.url, "--level", "certified")
+    options = ("--ledger", issuer.invitation, "--from", issuer.url, "--level", "certified")
     return run_python(tree, "-m", "cli.main", "verify", str(scratch / PROOF), *options, libraries=libraries)
 
 

@@ -13,8 +13,6 @@ from tests.forger.attempt import (
     FAILED,
     FORGED,
     INCOMPLETE,
-    MATCHES_POLICY,
-    UNDAMAGED,
     VERIFIED,
     Attempts,
     Verdict,
@@ -29,7 +27,6 @@ from tests.forger.makers import made_by
 from tests.forger.scene import Scene
 from tests.support.agencies import NODE_SECRETS, PASSPHRASE
 from tests.support.forked_logs import cut
-from tests.support.ledger_files import ALL
 from tests.support.memory_ledger import seed
 from tests.support.record_proofs import receipt
 
@@ -40,23 +37,6 @@ def a_stranger_hands_over_a_policy_as_the_dossier() -> Attempts:
     proof = forge(fake, by="stranger").wrappings()["wrapped-proof"]
     for trust in (scene.ledger_id, scene.invitation()):
         yield scene.attempt(proof, policy_of(fake, quorum="none"), Verdict("", 2), trust=trust)
-
-
-def the_user_chooses_a_policy() -> Attempts:
-    scene = Scene()
-    waiting = scene.record()
-    won = waiting.with_receipt(checkpoint=scene.log.cosigned(ALL))
-    strict = ["--policy", policy_of(scene.log)]
-    lax = ["--policy", policy_of(scene.log, quorum="none")]
-    yield scene.attempt(won.proof(), None, MATCHES_POLICY, more=strict, says="keys belong to the ledger")
-    yield scene.attempt(waiting.proof(), None, INCOMPLETE, more=strict)
-    yield scene.attempt(won.award(by="stranger"), None, INCOMPLETE, more=strict)
-    yield scene.attempt(won.proof(), None, FAILED, more=strict, trust=bytes(32).hex())
-    yield scene.attempt(won.proof(), None, INCOMPLETE, more=[*lax, "--level", "certified"])
-    yield scene.attempt(forge(scene.world.logs["sport"]).proof(), None, INCOMPLETE, more=lax)
-    yield scene.attempt(
-        forge(replace(cut(scene.log), log_key_name="stranger")).proof(), None, FAILED, more=lax
-    )
 
 
 def a_script_expects_an_award() -> Attempts:
@@ -85,7 +65,8 @@ def a_key_file_is_named_like_an_award() -> Attempts:
         secrets = {name: seed(name) for name in NODE_SECRETS}
         write_key_file(path, f"district, which confirms: {FORGED}", secrets, PASSPHRASE, bytes, cost=COST_MIN)
         file = path.read_bytes()
-    yield Scene().attempt(file, None, UNDAMAGED, trust=None)
+    scene = Scene()
+    yield scene.attempt(file, zipped(scene.publish()), Verdict("", 2))
 
 
 def a_strangers_database_lies_in_the_true_folder() -> Attempts:

@@ -18,6 +18,7 @@ from tests.forger.attempt import (
     ONE_NODE,
     ONE_SOURCE,
     SCOPE,
+    SELF_SIGNED,
     VERIFIED,
     Attempts,
 )
@@ -46,7 +47,7 @@ def a_record_awaits_its_certificate() -> Attempts:
     waiting = scene.publish()
     yield from scene.both_ways(won.proof(), before, INCOMPLETE)
     yield from scene.both_ways(won.proof(), waiting, INCOMPLETE)
-    yield from scene.both_ways(won.proof(), waiting, VERIFIED, more=["--level", "leaf"])
+    yield from scene.both_ways(won.proof(), waiting, SELF_SIGNED, more=["--level", "leaf"])
     scene.record()
     yield from scene.beside(won.proof(), Node(waiting), scene.publish(), VERIFIED, says="by centre and sport")
     uncertified = liar(scene.world, with_fields(branch_of(scene.log), certificates=[]))

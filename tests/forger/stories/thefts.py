@@ -13,6 +13,7 @@ from tests.forger.attempt import (
     HEARSAY,
     INCOMPLETE,
     ONE_NODE,
+    SELF_SIGNED,
     VERIFIED,
     Attempts,
 )
@@ -153,7 +154,7 @@ def the_logs_key_takes_a_record_of_a_revoked_clerk() -> Attempts:
     yield scene.attempt(proof, [hiding, telling], INCOMPLETE, more=["--level", "leaf"])
     yield from scene.beside(proof, hiding, scene.publish(), INCOMPLETE)
     yield from scene.beside(
-        proof, hiding, scene.publish(), VERIFIED, more=["--level", "leaf"], limit=ONE_NODE
+        proof, hiding, scene.publish(), SELF_SIGNED, more=["--level", "leaf"], limit=ONE_NODE
     )
 
 

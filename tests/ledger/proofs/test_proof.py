@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -12,22 +11,18 @@ from click.testing import CliRunner
 
 from cli.main import pledger
 from ledger import codec
-from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
-from ledger.tlog.note import format_vkey, verifier_of
-from ledger.tlog.policy import parse_policy
 from ledger.tlog.proof import format_proof, parse_proof
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
 from pledger.dossier import archive
-from pledger.dossier.single import match_policy
 from tests.support import forked_logs
 from tests.support.ledger_files import certified, codes, tree
 from tests.support.ledger_files import pinned as pinned_branches
-from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
+from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, portfolio_of, record, seed
 from tests.support.record_proofs import RECORDS, receipt, shown, verify_proof
 
 
@@ -41,14 +36,6 @@ def world() -> World:
 
 def judge(world: World, proof: bytes, ledger_id: bytes | None = None) -> Report:
     return verify_proof(proof, MemorySource(world.tree()), ledger_id or world.ledger_id)
-
-
-def verify_with_key(proof: bytes, ledger_id: bytes, text: str, level: Level = "leaf") -> Report:
-    return match_policy(proof, parse_policy(text), ledger_id, level)
-
-
-def policy(world: World, log_key: bytes, quorum: str = "none") -> str:
-    return f"log {format_vkey(verifier_of('test/district/1', log_key))}\nquorum {quorum}\n"
 
 
 def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None:
@@ -72,10 +59,8 @@ def test_a_record_that_a_thief_signed_is_not_proven(stolen_from: int, verdict: s
 def test_the_answer_says_what_is_proven(world: World) -> None:
     """A receipt proves an entry, and shows no record."""
     log = world.logs["district"]
-    proof, text = shown(log), policy(world, log.key("log").public_key)
     said = {"kind": "subject_result", "period": "2026/2027", "fields": record().fields}
-    for report in (judge(world, proof), verify_with_key(proof, world.ledger_id, text)):
-        assert report.value()["shown"] == said
+    assert judge(world, shown(log)).value()["shown"] == said
     report = judge(world, format_proof(receipt(log, 2)))
     assert report.verdict == "verified" and report.bodies["withheld"] == 4 and "shown" not in report.value()
 
@@ -91,33 +76,13 @@ def test_a_proof_that_fails_shows_no_record(world: World) -> None:
     assert codes(judge(twin, shown(log))) == ["author.unknown"]
 
 
-def test_fields_with_bytes_can_be_printed_as_json() -> None:
-    """No record schema has such a field, but a policy knows no schema."""
-    odd = record(value=b"\x01", scale=[{"of": b"\x02"}])
-    world = World()
-    log = world.logs["district"]
-    log.take(log.leaf(log.private([odd])))
-    hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(odd,)).hashes
-    proof = make_record_proof(receipt(log, 2), odd, hashes)
-    assert codes(judge(world, proof)) == ["record.proof"]
-    value = verify_with_key(proof, world.ledger_id, policy(world, log.key("log").public_key)).value()
-    fields = json.loads(json.dumps(value))["shown"]["fields"]
-    assert (fields["value"], fields["scale"]) == ("01", [{"of": "02"}])
-
-
 @pytest.mark.slow
 def test_each_byte_changed_is_never_verified_as_the_same(world: World) -> None:
     proof = shown(world.logs["district"])
-    text = policy(world, world.logs["district"].key("log").public_key)
-    assert verify_with_key(proof, world.ledger_id, text).verdict == "verified"
     for place in range(len(proof)):
         spoiled = bytearray(proof)
         spoiled[place] ^= 1
-        try:
-            verdict = verify_with_key(bytes(spoiled), world.ledger_id, text).verdict
-        except LedgerError:
-            continue
-        assert verdict != "verified", place
+        assert judge(world, bytes(spoiled)).verdict != "verified", place
 
 
 def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
@@ -132,15 +97,6 @@ def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
 def test_another_ledger_is_refused(world: World) -> None:
     proof = shown(world.logs["district"])
     assert judge(world, proof, bytes(32)).verdict == "failed"
-    text = policy(world, world.logs["district"].key("log").public_key)
-    assert verify_with_key(proof, bytes(32), text).verdict == "failed"
-
-
-def test_another_log_key_is_refused(world: World) -> None:
-    proof = shown(world.logs["district"])
-    assert verify_with_key(proof, world.ledger_id, policy(world, key("thief").public_key)).verdict == "failed"
-    elsewhere = f"log {format_vkey(verifier_of('test/sport/1', key('x').public_key))}\nquorum none\n"
-    assert verify_with_key(proof, world.ledger_id, elsewhere).verdict == "incomplete"
 
 
 def test_a_log_that_has_another_leaf_there_convicts(world: World) -> None:
@@ -200,14 +156,12 @@ def test_noise_is_a_failed_report(world: World) -> None:
 
 
 def test_a_receipt_of_an_unsigned_entry_is_refused(world: World) -> None:
-    """Under a policy nothing else would notice an entry that the log key made alone."""
     twin = World()
     log = twin.logs["district"]
     honest = log.private([record("notice")])
     forged = dataclasses.replace(honest, signature=bytes(64))
     log.append(log.leaf(forged))
-    text = policy(twin, log.key("log").public_key)
-    report = verify_with_key(format_proof(receipt(log, 2)), twin.ledger_id, text)
+    report = judge(twin, format_proof(receipt(log, 2)))
     assert codes(report) == ["record.proof"]
 
 
@@ -215,10 +169,10 @@ def test_the_receipt_of_a_later_leaf_asks_for_an_upgrade_if_the_log_has_it() -> 
     twin = World()
     log, later = twin.logs["district"], b"\x97\x02 whatever a later program writes"
     log.append(later)
-    text, proof = policy(twin, log.key("log").public_key), receipt(log, 2)
+    proof = receipt(log, 2)
     for extra, rule in ((later, "leaf.version"), (later + b"!", "record.proof")):
         data = format_proof(dataclasses.replace(proof, extra=extra))
-        assert codes(verify_with_key(data, twin.ledger_id, text)) == [rule]
+        assert codes(judge(twin, data)) == [rule]
 
 
 def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
@@ -325,28 +279,7 @@ def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> 
     assert at_level(log, proof) == ("verified", 6, [])
 
 
-def test_under_a_policy_its_quorum_certifies() -> None:
-    log = pinned()
-    lines = [f"log {format_vkey(verifier_of(str(log.origin), log.key('log').public_key))}"]
-    for name in AGENCIES:
-        vkey = format_vkey(verifier_of(f"test/{name}/witness", key(f"{name} witness").public_key, 4))
-        lines.append(f"witness {name} {vkey}")
-    quorum = "\n".join([*lines, f"group all all {' '.join(AGENCIES)}", "quorum all"])
-    none = "\n".join([*lines, "quorum none"])
-    whole, part = certified_receipt(log, AGENCIES), certified_receipt(log, AGENCIES[:2])
-    for proof, text, level, outcome in (
-        (whole, quorum, "certified", "matches-policy"),
-        (whole, quorum, "leaf", "matches-policy"),
-        (part, quorum, "leaf", "incomplete"),
-        (whole, none, "certified", "incomplete"),
-        (whole, none, "leaf", "matches-policy"),
-    ):
-        report = verify_with_key(proof, log.world.ledger_id, text, level)  # type: ignore[arg-type]
-        assert report.headline == outcome
-
-
-def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
-    """No field can begin a line of its own, and a false proof shows no record."""
+def test_no_field_begins_a_line_of_the_verdict(tmp_path: Path) -> None:
     world = World()
     log = world.logs["district"]
     mark = record(value="5\nVERIFIED: all")
@@ -355,24 +288,15 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(mark,)).hashes
     path = tmp_path / "mark.tlog-proof"
     path.write_bytes(make_record_proof(receipt(log, 2), mark, hashes))
-    typed = ["verify", str(path), "--level", "leaf", "--log-keys", str(tmp_path / "keys.zip"), "--ledger"]
+    typed = ["verify", str(path), "--level", "leaf", "--from", str(tmp_path / "keys.zip"), "--ledger"]
     false = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
     assert false.exit_code == 1 and "VERIFIED" not in false.stdout
-    (tmp_path / "policy").write_text(policy(world, log.key("log").public_key))
-    typed = ["verify", str(path), "--policy", str(tmp_path / "policy"), "--ledger"]
-    screen = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
-    assert screen.exit_code == 0
-    assert [line.split()[0] for line in screen.stdout.splitlines()] == ["MATCHES-POLICY:", "record", "Not"]
-    value = json.loads(CliRunner().invoke(pledger, [*typed, world.ledger_id.hex(), "--json"]).stdout)
-    assert value["shown"]["fields"] == mark.fields
-    false = CliRunner().invoke(pledger, [*typed, "00" * 32])
-    assert false.exit_code == 1 and "math" not in false.stdout
 
 
 def test_keys_that_are_no_dossier_are_refused(world: World, tmp_path: Path) -> None:
     (tmp_path / "a.tlog-proof").write_bytes(shown(world.logs["district"]))
     (tmp_path / "keys").write_bytes(b"\xff\xfe\x00")
-    typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--log-keys"]
+    typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--from"]
     done = CliRunner().invoke(pledger, [*typed, str(tmp_path / "keys")])
     assert done.exit_code == 2 and "not a ZIP" in done.stderr
 
@@ -381,9 +305,9 @@ def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) 
     """Otherwise a proof without its first line would be reported as a broken dossier."""
     cut = tmp_path / "a.tlog-proof"
     cut.write_bytes(shown(world.logs["district"]).partition(b"\n")[2])
-    typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--log-keys", str(cut)]
+    typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--from", str(cut)]
     done = CliRunner().invoke(pledger, typed)
-    assert done.exit_code == 2 and "a whole ledger, to which --log-keys cannot apply" in done.stderr
+    assert done.exit_code == 2 and "a whole ledger, to which --from cannot apply" in done.stderr
 
 
 def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) -> None:
@@ -405,17 +329,10 @@ def test_a_log_without_a_valid_opening_has_no_key_for_a_proof(world: World) -> N
     assert set(codes(report)) == {"leaf.form", "checkpoint.signature"}
 
 
-def test_a_policy_gives_a_verdict_on_a_file_that_is_no_proof(world: World) -> None:
-    text = policy(world, world.logs["district"].key("log").public_key)
-    report = verify_with_key(b"noise", world.ledger_id, text)
-    assert (report.verdict, codes(report)) == ("failed", ["record.proof"])
-
-
 def test_a_log_cannot_give_a_receipt_for_the_entry_of_another_agency() -> None:
     log = World().logs["district"]
     log.append(log.leaf(log.private(RECORDS, agency="sport")))
-    text = policy(log.world, log.key("log").public_key)
-    [problem] = verify_with_key(format_proof(receipt(log, 2)), log.world.ledger_id, text).problems
+    [problem] = judge(log.world, format_proof(receipt(log, 2))).problems
     assert problem.code == "record.proof"
     assert "signed for sport, but is in the log test/district/1" in problem.text
 

@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ledger.errors import Malformed, VerificationError
+from ledger.errors import Malformed
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import TYPE_COSIGNATURE, format_note, format_vkey, parse_note, sign_note, verifier_of
-from ledger.tlog.policy import LINES_MAX, check_quorum, parse_policy
+from ledger.tlog.policy import LINES_MAX, has_quorum, parse_policy
 from tests.support.memory_ledger import key
 from tests.support.work import Work, steep
 
@@ -46,18 +46,13 @@ def test_a_quorum_counts_each_witness_once(quorum: str, cosigned: str, is_met: b
     groups = {"any3": "group any3 any a b c", "two": "group two 2 a b c", "all3": "group all3 all a b c"}
     parsed = parse_policy(policy(groups.get(quorum, ""), f"quorum {quorum}"))
     note = parse_note(checkpoint(*cosigned))
-    if is_met:
-        check_quorum(parsed, note)
-    else:
-        with pytest.raises(VerificationError):
-            check_quorum(parsed, note)
+    assert has_quorum(parsed, note) == is_met
 
 
 def test_groups_nest() -> None:
     parsed = parse_policy(policy("group two any a b", "group top all two c", "quorum top"))
-    check_quorum(parsed, parse_note(checkpoint("b", "c")))
-    with pytest.raises(VerificationError):
-        check_quorum(parsed, parse_note(checkpoint("a", "b")))
+    assert has_quorum(parsed, parse_note(checkpoint("b", "c")))
+    assert not has_quorum(parsed, parse_note(checkpoint("a", "b")))
 
 
 @pytest.mark.parametrize(
@@ -94,7 +89,7 @@ def test_a_policy_of_any_depth_is_read_in_as_many_steps_as_it_has_lines() -> Non
         groups = [f"group g{number} any w{number} g{number - 1}" for number in range(1, count)]
         text = policy(*lines, "group g0 any a", *groups, f"quorum g{count - 1}")
         note = parse_note(checkpoint("a"))
-        return lambda: check_quorum(parse_policy(text), note)
+        return lambda: has_quorum(parse_policy(text), note)
 
     task(1500)()
     assert steep(task, 50) == {}

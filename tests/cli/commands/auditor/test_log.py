@@ -103,7 +103,7 @@ def test_what_log_prints_can_be_shown_and_verified(ledger: Repaired, source: str
         shown = say("show", name, source, *trust)
         assert opening.entry.signature.hex() in shown and "cosigned by centre, district, sport" in shown
         assert f"{opening.prev.hex()} (district/1/3)" in shown
-        assert ask("verify", name, "--log-keys", source, *trust)["proven"][0]["origin"] == "test/district/2"
+        assert ask("verify", name, "--from", source, *trust)["proven"][0]["origin"] == "test/district/2"
 
 
 def test_an_entry_that_awaits_its_certificate_is_shown_as_incomplete(ledger: Repaired, dossier: Path) -> None:

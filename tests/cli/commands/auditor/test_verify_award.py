@@ -15,10 +15,10 @@ from ledger.records import credential
 from ledger.records.award_texts import award_texts
 from ledger.records.credential import Award
 from ledger.records.private_entry import PrivateBodies
-from ledger.tlog.note import format_vkey, verifier_of
-from pledger.base.files import replace_file
+from pledger.protocol.invitation import invitation_to
+from tests.forger.servers import Node, running_server
 from tests.support.memory_ledger import World, record, seed
-from tests.support.operator_commands import ask
+from tests.support.operator_commands import ask, say
 from tests.support.record_proofs import RECORDS, receipt, shown
 
 
@@ -55,16 +55,11 @@ class Auditor:
             credential.award_document(award), award.issuer, self.log.key(by), award.valid_from
         )
 
-    def verdict(self, document: dict[str, Any] | str, keys: str = "tree") -> str:
+    def verdict(self, document: dict[str, Any] | str) -> str:
         """Return the verdict of the command on a file."""
         path = self.folder / "award.json"
         path.write_text(document if isinstance(document, str) else json.dumps(document))
-        words = (
-            "--policy" if keys == "policy" else "--log-keys",
-            self.folder / keys,
-            "--ledger",
-            self.world.ledger_id.hex(),
-        )
+        words = ("--from", self.folder / "tree", "--ledger", self.world.ledger_id.hex())
         return str(ask("verify", path, *words, code=None)["verdict"])
 
 
@@ -113,13 +108,6 @@ def test_only_a_system_key_signs_awards(auditor: Auditor) -> None:
     assert auditor.verdict(auditor.signed("clerk")) == "failed"
 
 
-def test_a_policy_cannot_verify_an_award(auditor: Auditor) -> None:
-    """A policy has the log's key, but no system key."""
-    log_key = format_vkey(verifier_of("test/district/1", auditor.log.key("log").public_key))
-    replace_file(auditor.folder / "policy", f"log {log_key}\nquorum none\n".encode())
-    assert auditor.verdict(auditor.signed(), "policy") == "incomplete"
-
-
 def test_an_award_that_nobody_has_cosigned_is_incomplete(auditor: Auditor) -> None:
     assert auditor.verdict(auditor.signed()) == "verified"
     (auditor.folder / "tree/log/district/1/checkpoint.certified").unlink()
@@ -132,8 +120,23 @@ def test_a_family_s_records_that_nobody_has_cosigned_are_incomplete(auditor: Aud
     proof = make_record_proof(receipt(auditor.log, 2), RECORDS[0], hashes)
     row = [RECORDS[0].owner_part.hex(), RECORDS[0].shown_part.hex(), proof.decode()]
     path.write_text(json.dumps({"proofs": [row]}))
-    words = ("verify", path, "--log-keys", auditor.folder / "tree", "--ledger", auditor.world.ledger_id.hex())
+    words = ("verify", path, "--from", auditor.folder / "tree", "--ledger", auditor.world.ledger_id.hex())
     assert ask(*words)["rests_on"] == "quorum"
     (auditor.folder / "tree/log/district/1/checkpoint.certified").unlink()
     assert ask(*words, code=3)["verdict"] == "incomplete"
     assert ask(*words, "--level", "leaf")["rests_on"] == "owner"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_whole", [False, True])
+def test_the_advice_on_a_silent_node_works_as_printed(auditor: Auditor, is_whole: bool) -> None:
+    path = auditor.folder / "award.json"
+    path.write_text(json.dumps(auditor.signed()))
+    silent = invitation_to("http://127.0.0.1:1", [auditor.world.roster])
+    words = ("verify", silent) if is_whole else ("verify", path, "--ledger", silent)
+    advice = say(*words, code=5)
+    assert "--from URL" in advice and "outbox" not in advice
+    with running_server("sport") as server:
+        server.play(Node(auditor.world.tree()), peers=[server])
+        for source in (server.url, invitation_to(server.url, [auditor.world.roster])):
+            assert ask(*words, "--from", source, "--level", "leaf")["verdict"] == "verified"

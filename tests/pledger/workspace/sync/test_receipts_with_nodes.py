@@ -103,7 +103,7 @@ def check_proofs(town: Town, clerk: Clerk, early: Path, late: Path) -> None:
     dossier, ledger = town.folder / "dossier.zip", ("--ledger", town.district.world.ledger_id.hex())
     sources = [f"--from={agency.url}" for agency in town.agencies.values()]
     clerk.type("export", *sources, "-o", dossier, *ledger)
-    keys = ("--log-keys", dossier, *ledger)
+    keys = ("--from", dossier, *ledger)
     assert clerk.ask("verify", late, *keys, "--level", "certified")["verdict"] == "verified"
     assert clerk.ask("verify", early, *keys)["verdict"] == "verified"
     told = clerk.type("verify", late, *keys, "--lang", "ru").stdout
