@@ -26,6 +26,7 @@ from ledger.verify.ledger import certify_alone, open_agencies
 from ledger.verify.log import LogVerifier
 from ledger.verify.report import file_problem
 from ledger.verify.trust import TrustedSource
+from ledger.verify.unsettled import excuse_forks
 
 
 def read_whole(
@@ -52,7 +53,7 @@ def read_whole(
         return Answers(ledger=ledger, problems=[file_problem("log.missing", text)])
     cards = certify_alone(own, agencies, receipts, with_cosignatures=True)
     own.judge("leaf", witnesses_of(cards.values()))
-    problems = own.problems()
+    problems = excuse_forks(own.problems(), agencies, cards)
     informant = replace(informant, last_day=own.standing.state.hour // 24 if own.standing.state else 0)
 
     def ask(question: Question) -> LogView:

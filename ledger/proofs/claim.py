@@ -5,7 +5,7 @@ A claim is consistent in itself, and proves nothing: a stranger can make one wit
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ledger.crypto import is_signature
 from ledger.errors import Malformed, VerificationError
@@ -14,6 +14,7 @@ from ledger.origin import Head, Origin, Place, parse_origin
 from ledger.proofs.award import open_award
 from ledger.proofs.record_proof import RecordProof, check_record_in_entry, parse_record_proof
 from ledger.records.credential import SignedAward
+from ledger.records.record import Record
 from ledger.tlog.merkle import check_inclusion, leaf_hash
 from ledger.tlog.note import Note, parse_note
 from ledger.tlog.proof import TlogProof, parse_proof
@@ -41,6 +42,8 @@ class Claim:
     """A record that the entry's author has signed."""
     award: SignedAward | None = None
     """The award around the record. Its text is checked with the rosters, which have the labels."""
+    whole: Record | None = field(default=None, repr=False)
+    """The same record with its owner part, which only a family's file has."""
 
     @property
     def agency(self) -> str:

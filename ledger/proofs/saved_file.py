@@ -6,7 +6,7 @@ Nothing in such a file proves that it has all records: whoever holds it can leav
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ledger.errors import LedgerError, Malformed
 from ledger.json_reader import Json, parse_json
@@ -49,7 +49,7 @@ def parse_saved(data: bytes) -> SavedRecords:
     if len({(record.pseudonym, proof.leaf.header.agency) for record, proof in pairs}) != 1:
         raise Malformed("the file has records of more than one child")
     records = {record.hash: record for record, _ in pairs}
-    claims = {record.hash: claim_of_record(proof) for record, proof in pairs}
+    claims = {record.hash: replace(claim_of_record(proof), whole=record) for record, proof in pairs}
     return SavedRecords(records=records, claims=claims, unproven_kinds=unproven)
 
 

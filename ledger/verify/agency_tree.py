@@ -136,6 +136,18 @@ class AgencyTree:
                 )[0]
         return None
 
+    def last_opened_era(self) -> int:
+        """Return the last era whose first leaf a root key has signed, however damaged the rest is; else 1.
+
+        In a ledger of one agency any file of an era is enough, because nobody else could witness the opening.
+        """
+        is_alone = len(self.rosters[-1].agencies) == 1
+        for era, branch in reversed(self.find_branches()):
+            opening = signed_entry(self.first_leaf(era, branch))
+            if is_alone or (opening and opening.header.author in self.limits.member.root_keys.values()):
+                return era
+        return 1
+
     def pieces(self, era: int, kind: PieceKind) -> Iterator[tuple[str, bytes]]:
         """Yield path and content of an era's files with fork evidence, or with checkpoints that lack leaves.
 

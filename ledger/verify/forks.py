@@ -161,7 +161,7 @@ class ForkJudge:
             )
         return Sentence(
             "a second history of size {size} (branch {branch}) contradicts the log, "
-            "and no repair is certified",
+            "and these files certify no repair",
             size=log.head.size,
             branch=log.branch or "main",
         )

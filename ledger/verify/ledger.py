@@ -44,6 +44,7 @@ from ledger.verify.references import outdated_logs
 from ledger.verify.report import PROBLEMS_MAX, Check, Level, LogProblem, Report
 from ledger.verify.rosters import unchecked_signatures
 from ledger.verify.trust import Trust, TrustedSource, retired_text, trust_in
+from ledger.verify.unsettled import excuse_forks
 
 OTHER_LEDGER = "roster.ledger_id"
 """The rule that is broken if the files belong to another ledger. The report then has no other problem."""
@@ -124,7 +125,7 @@ def audit(
         problems += agency.problems()
         warnings += agency.warnings()
     outdated, hints = outdated_logs(agencies, cards)
-    problems += outdated
+    problems = excuse_forks([*problems, *outdated], agencies, cards)
     warnings += hints
     warnings += _unread_warnings(names, rosters, agencies)
     if _blames_replaced_keys(problems, trusted, len(rosters)):

@@ -86,7 +86,7 @@ class LogTail:
     def warnings(self) -> list[str]:
         """The warnings of an open fork, and of rows that a report of theft covers."""
         codes = {problem.code for problem in self.problems if problem.agency == self.origin.agency}
-        texts: list[str] = [_FORKED] if codes & {"log.forked", "log.unexplained"} else []
+        texts: list[str] = [_FORKED] if codes & {"log.forked", "log.unexplained", "log.unsettled"} else []
         if places := [format_place(self.origin.agency, row.place) for row in self.rows if row.is_suspect]:
             texts.append(Sentence(_STOLEN, ", ".join(places)))
         return texts

@@ -48,7 +48,7 @@ NODE_SECONDS_MAX = 600
 """Longest time that a round spends on each of these nodes."""
 LOCK_FILE = "watch.lock"
 REPORTED_FILE = "reported.json"
-_FORK_RULES = ("log.forked", "log.unexplained", "log.late_entry")
+_FORK_RULES = ("log.forked", "log.unexplained", "log.unsettled", "log.late_entry")
 """Rules that leave a verdict incomplete, although an agency has signed two histories."""
 
 

@@ -218,7 +218,10 @@ class Laws:
     def check_handed_over(self, files: Files, junk: str) -> None:
         """Judge files that the liar has chosen, and then the same with a junk file."""
         dossier = self._judge(files)
-        if any(p.agency == LIAR and p.code in ("log.missing", "log.forked") for p in dossier.faults):
+        if any(
+            p.agency == LIAR and p.code in ("log.missing", "log.forked", "log.unsettled")
+            for p in dossier.faults
+        ):
             ledger_id = self._truth.world.ledger_id
             report = verify_proof(self._proof, MemorySource(files), ledger_id, "certified")
             require(report.problems, "6 agreed: a proof is verified in a missing or forked log", dossier)
@@ -472,8 +475,12 @@ class Laws:
             "6 agreed: an honest excerpt is refused",
             f"{judges.refusals}\n{dossier}",
         )
+        is_unsettled = any(one.code == "log.unsettled" for view in whole.views for one in view.problems)
         for claim in claims:
             verdict = judges.verdict(claim, dossier.level)
+            if is_unsettled:  # an excerpt does not show what its node lacks
+                require(isinstance(verdict, set), "6 agreed: an excerpt hides a fork", dossier)
+                continue
             expected = verdict_by(_as_in_an_excerpt(whole), claim, dossier.level)
             detail = f"by the excerpt {verdict}, by the dossier {expected}\n{dossier}"
             require(verdict == expected, "6 agreed: excerpt and dossier differ", detail)

@@ -51,6 +51,8 @@ class Truth:
     """Origin, index, entry id, author and day of each leaf that was published."""
     links: set[tuple[int, int, str, str, str, str]] = field(default_factory=set)
     """Era, index, entry id, author, hash and previous hash of the same leaves."""
+    schools: set[tuple[str, str]] = field(default_factory=set)
+    """Entry id and title of each school that has rightly made a record."""
     roots: set[str] = field(default_factory=set)
     confirmed: set[str] = field(default_factory=set)
     """The entries that other agencies have signed for."""

@@ -55,6 +55,8 @@ class Entered:
     log: Log
     fact: Record
     receipt: TlogProof
+    scope: bytes | None = None
+    """The scope opening that its files have."""
 
     @property
     def entry_id(self) -> str:
@@ -65,7 +67,7 @@ class Entered:
 
     def proof(self) -> bytes:
         hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(self.fact,)).hashes
-        return make_record_proof(self.receipt, self.fact, hashes)
+        return make_record_proof(self.receipt, self.fact, hashes, self.scope)
 
     def proof_with_owner(self) -> bytes:
         """Return the proof with the whole owner part, as releases up to 0.5.0 could write it."""

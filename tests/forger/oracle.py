@@ -55,6 +55,8 @@ def lies_in_text(text: str, answer: Answer, attempt: Attempt) -> Iterator[str]:
     for proven in answer.value.get("proven", ()):
         if proven["agency_title"] not in text:
             yield "does not print the issuer"
+        if (proven.get("organisation") or {}).get("title", "") not in text:
+            yield "does not print the school"
         if proven.get("fields", {}).get("title", "") not in text:
             yield "does not print the record"
 
@@ -78,6 +80,9 @@ def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
             yield "proves a false record"
         if leaf not in truth.leaves:
             yield "proves a false place, author or day"
+        school = proven.get("organisation")
+        if school and (proven["entry_id"], school["title"]) not in truth.schools:
+            yield "names a false school"
         if proven.get("is_replaced") and proven["record"] not in truth.replaced:
             yield "invents a correction"
         if proven["entry_id"] in truth.stolen:

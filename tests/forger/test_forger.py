@@ -22,6 +22,7 @@ SHORT_STORIES = (
     "a_thief_renews_an_expired_key",
     "a_node_invents_a_fork",
     "a_script_expects_an_award",
+    "a_file_names_its_school",
     "a_key_file_is_named_like_an_award",
 )
 
@@ -73,6 +74,7 @@ def test_the_whole_forger_gets_no_lie() -> None:
         "a_family_rewrites_its_award",
         "a_family_edits_its_file",
         "a_staff_key_is_stolen",
+        "a_file_names_its_school",
     ],
 )
 def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> None:
@@ -89,6 +91,7 @@ def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> No
         ("an_agency_has_left", "invents a confirmation"),
         ("an_agency_has_left", "passes a false log"),
         ("a_subject_teacher_writes_an_award", "prints a false text"),
+        ("a_file_names_its_school", "names a false school"),
         ("a_fork_is_open", "accuses an honest agency"),
         ("a_staff_key_is_stolen", "invents a theft"),
     ],

@@ -102,6 +102,20 @@ def fits(record: dict[str, Any], leaf: dict[str, Any], roster: dict[str, Any]) -
     return any((role == "system") == is_system for role, _ in writers)
 
 
+def allows(scope: dict[str, Any], record: dict[str, Any], roster: dict[str, Any]) -> bool:
+    """Return whether a scope allows a record, as far as its shown part tells (14.2)."""
+    kind = roster["record_schema"]["kinds"].get(record["kind"])
+    if kind is None or record["kind"] not in scope["kinds"]:
+        return False
+    fields = record["fields"]
+    variant = kind.get("variant")
+    applied = kind | variant if variant and fields.get(variant["field"]) in variant["values"] else kind
+    schools = {fields[name] for name in ("org_id", "from_org") if name in fields}
+    is_own = schools <= {scope.get("school", scope.get("issuer"))}
+    is_writer = scope["role"] != "system" and any(role == scope["role"] for role, _ in applied["writers"])
+    return is_writer and (is_own or ("issuer" in scope and not applied["school_bound"]))
+
+
 def is_period(period: str, dated: str | None) -> bool:
     """``dated`` is the value of the field that ``period_from`` names: a school year, or a date."""
     if not is_text(period, "20[0-9]{2}/20[0-9]{2}"):

@@ -29,19 +29,20 @@ from tests.independent_verifier.formats import (
     unbase64,
     unpack,
 )
-from tests.independent_verifier.kinds import fits
+from tests.independent_verifier.kinds import allows, fits
 from tests.independent_verifier.tree import Claim as Checkpoint
 
 Leaf = dict[str, Any]
 
 
 class Claim(NamedTuple):
-    """A bare id has only the first field, and a receipt lacks the last."""
+    """A bare id has only the first field, and a receipt lacks the last two."""
 
     entry_id: bytes
     leaf: Leaf | None = None
     checkpoint: Checkpoint | None = None
     record: dict[str, Any] | None = None
+    scope: bytes = b""
 
 
 # 14 claims
@@ -68,13 +69,20 @@ def parse_claim(data: bytes) -> Claim:
     path = [unbase64(line) for line in lines[3:]]
     need(is_hashes(path, 63) and includes(H(b"\0" + leaf_bytes), index, size, path, root))
     record = None if is_receipt else parse_record(extra, leaf)
-    return Claim(leaf["id"], leaf | {"bytes": leaf_bytes}, checkpoint, record)
+    return Claim(
+        leaf["id"],
+        leaf | {"bytes": leaf_bytes},
+        checkpoint,
+        record,
+        b"" if is_receipt else extra.get("scope", b""),
+    )
 
 
 def parse_record(extra: dict[str, Any], leaf: Leaf) -> dict[str, Any]:
     """Return the shown part of a record proof."""
     owner = "owner" if "owner" in extra else "owner_hash"
-    need(set(extra) == {"leaf", owner, "path", "position", "shown"})
+    need(set(extra) - {"scope"} == {"leaf", owner, "path", "position", "shown"})
+    need(type(extra.get("scope", b"")) is bytes)
     row([extra[owner], extra["position"], extra["shown"]], bytes, int, bytes)
     owner_hash = H(extra[owner]) if owner == "owner" else extra[owner]
     need(is_bytes(owner_hash) and is_hashes(extra["path"], 12) and not leaf["public"])
@@ -117,6 +125,32 @@ def judge(claim: Claim, excerpts: list[Excerpt], level: str) -> set[str] | Place
     return rules or leaf["place"]
 
 
+def issuer_of(claim: Claim, excerpts: list[Excerpt]) -> dict[str, str] | None:
+    """Return the ``about`` of the school that a proven claim names."""
+    log = excerpts[0] if len(excerpts) == 1 else Joined(excerpts)
+    leaf = next(leaf for leaf in log.leaves if leaf["id"] == claim.entry_id)
+    valid = {one for one in grants_for(leaf) if not log.leaves[-1]["who"].is_void(*one)}
+    grants = leaf["who"].grants.get(leaf["author"], ())
+    commitments = {
+        grant["scope"] for grant, place, by in grants if (place, by) in valid and covers(grant, leaf)
+    }
+    if not claim.record or H(b"\0" + claim.scope) not in commitments:
+        return None
+    try:
+        scope = parse_scope(claim.scope)
+    except Bad:
+        return None
+    return scope.get("about") if any(allows(scope, claim.record, roster) for roster in log.versions) else None
+
+
+def parse_scope(opening: bytes) -> dict[str, Any]:
+    """Section 10. The form of the names is left out."""
+    scope = unpack(opening, 4096)
+    need(type(scope) is dict and set(scope) - {"about", "kinds", "role", "salt"} in ({"school"}, {"issuer"}))
+    need(is_bytes(scope.get("salt"), 16) and "role" in scope and type(scope.get("kinds")) is list)
+    return dict(scope)
+
+
 def judge_checkpoint(claim: Claim, leaf: Leaf, excerpt: ShownLog) -> set[str]:
     """Step 4."""
     if not claim.checkpoint or excerpt.has_signed(claim.checkpoint):
@@ -141,11 +175,12 @@ def may_be_rival(claim: Claim, leaf: Leaf, excerpt: ShownLog) -> bool:
 
 def grants_for(leaf: Leaf) -> set[tuple[Place, bytes]]:
     """Return place and author of the shown grants that precede a leaf and cover its day."""
-    day = leaf["hour"] // 24
     grants = leaf["who"].grants.get(leaf["author"], ())
-    return {
-        (place, by) for grant, place, by in grants if grant["valid_from"] - 1 <= day <= grant["valid_until"]
-    }
+    return {(place, by) for grant, place, by in grants if covers(grant, leaf)}
+
+
+def covers(grant: dict[str, Any], leaf: Leaf) -> bool:
+    return bool(grant["valid_from"] - 1 <= leaf["hour"] // 24 <= grant["valid_until"])
 
 
 def reports_theft(leaves: list[Leaf], leaf: Leaf, grants: set[tuple[Place, bytes]]) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,15 +11,17 @@ import pytest
 from ledger import codec
 from ledger.excerpt.form import Excerpt, Question, ShownBranch, format_message, parse_excerpt
 from ledger.forks.evidence import prove_openings
-from ledger.governance.events import Governance, Revoke
+from ledger.governance.events import Governance, Revoke, scope_commitment
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of, reconcile_of
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
+from ledger.schema.vocabulary import About
 from ledger.tlog.proof import format_proof
 from ledger.verify.trust import TrustedSource
+from tests.forger.files import forge
 from tests.simulator.remembered import worked_out_once
 from tests.support.both_judges import BothJudges, Verdict
 from tests.support.cut_files import excerpt_of
@@ -237,6 +240,37 @@ def test_bad_news_counts_from_any_informant_that_is_not_outdated(
 ) -> None:
     story = Story()
     assert story.judges(first(story), second(story)).verdict(story.proof) == verdict
+
+
+ELMFIELD = About(title="Elmfield School", town="Wrenby")
+EXAM = record(result_type="exam_oge", term="year")
+
+
+@pytest.mark.parametrize(
+    ("mark", "changes", "is_named"),
+    [
+        (MARK, {}, True),
+        (MARK, {"about": None}, False),
+        (MARK, {"role": "coach"}, False),
+        (MARK, {"kinds": ("notice",)}, False),
+        (MARK, {"unit": "school-2"}, False),
+        (MARK, {"unit": "exams", "is_issuer": True, "role": "examiner"}, False),
+        (EXAM, {"unit": "exams", "is_issuer": True, "role": "examiner"}, True),
+    ],
+)
+def test_only_a_grant_that_allows_the_record_names_its_school(
+    mark: Record, changes: dict[str, object], is_named: bool
+) -> None:
+    story = Story()
+    scope = story.log.scope_opening("writer", **{"about": ELMFIELD} | changes)
+    write(story.log, story.log.grant("writer", scope=scope_commitment(scope)), "registrar")
+    entered = forge(story.log, mark, by="writer")
+    story.entry_id = bytes.fromhex(entered.entry_id)
+    judges = story.judges(story.certified())
+    for opening in (scope, story.log.scope_opening("other", about=ELMFIELD), b""):
+        proof = replace(entered, scope=opening).proof()
+        assert isinstance(judges.verdict(proof), Place)
+        assert bool(judges.issuer(proof)) == (is_named and opening == scope)
 
 
 def test_two_informants_with_different_histories_show_the_fork() -> None:

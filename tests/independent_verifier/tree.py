@@ -12,6 +12,7 @@ from tests.independent_verifier.formats import (
     H,
     Lines,
     has_cosigned,
+    key_id,
     need,
     parse_checkpoint,
     root_of,
@@ -45,6 +46,8 @@ class BranchVerifier:
         self.found: list[set[str]] = []
         self.whos: dict[int, Writers] = {}
         self.good: list[tuple[tuple[str, Lines], int]] = []
+        self.own_notes: list[tuple[str, Lines]] = []
+        """The good notes, without that of the outside witnesses."""
         self.done: dict[int, int] = {}
 
     def read(self, name: str) -> bytes | None:
@@ -214,6 +217,7 @@ class BranchVerifier:
                 self.problems.add(("checkpoint.root", None))
             else:
                 self.good.append((note, size))
+                self.own_notes += [] if name == "checkpoint.witnessed" else [note]
                 self.is_signed = self.is_signed or name == "checkpoint"
         elif whole:
             self.problems.add(("log.missing", None))
@@ -225,6 +229,20 @@ class BranchVerifier:
         for note, size in sorted(self.good, key=lambda one: one[1]):
             if size <= held and self._is_certified(note, size, cards, self.done):
                 self.certified = size
+
+    def has_false_line(self, cards: dict[bytes, dict[str, Any]]) -> bool:
+        """Return whether a checkpoint has a line that is neither the log's nor a card's cosignature."""
+        witnesses = [
+            (f"{card['origin'].rpartition('/')[0]}/witness", card["witness_key"]) for card in cards.values()
+        ]
+        for note in self.own_notes:
+            signed = {
+                (name, key_id(name, 4, key)) for name, key in witnesses if has_cosigned(note, name, key)
+            }
+            signed.add((self.origin, key_id(self.origin, 1, self.card["log_key"])))
+            if any(line[:2] not in signed for line in note[1]):
+                return True
+        return False
 
     def _is_certified(self, note: tuple[str, Lines], size: int, cards: Any, done: dict[int, int]) -> bool:
         """Section 13.3; ``done`` maps versions to the size of their first certified note."""

@@ -23,7 +23,7 @@ from tests.independent_verifier.roster import check_chain, check_quorum, f, pars
 
 UNDECIDED = words(
     "roster.missing log.missing log.level adopt.undecided reconcile.missing reconcile.limit log.forked "
-    "log.unexplained log.late_entry leaf.version"
+    "log.unexplained log.unsettled log.late_entry leaf.version"
 )
 OWNERS = words(
     "leaf.form entry.root entry.signature leaf.prev leaf.hour entry.ledger entry.agency entry.repeated "
@@ -102,7 +102,28 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
             fault = "owner" if code in OWNERS and is_signed else "bundle"
             problems.append((code, log, index, fault))  # type: ignore[arg-type]
     problems += [("log.missing", origin, None, "bundle") for origin in outdated(agents, versions, cards)]  # type: ignore[misc]
-    return report(problems, agents)
+    return report([judged_fairly(one, problems, agents, cards) for one in problems], agents)
+
+
+def judged_fairly(problem: Any, problems: list[Any], agents: list[AgencyReading], cards: Any) -> Any:
+    """Return the problem, or ``log.unsettled`` for a fork that this copy cannot judge."""
+    code, origin, index, _ = problem
+    if code not in ("log.forked", "log.unexplained"):
+        return problem
+    name, _, era = origin.rpartition("/")
+    [accused] = (agent for agent in agents if agent.name == name)
+    newest = accused.versions[-1]
+    harmless = words("tile.content vkey.content log.level")
+    is_damaged = any(fault == "bundle" and rule not in harmless for rule, _, _, fault in problems)
+    is_damaged |= any(log.has_false_line(cards) for agent in agents for log in agent.logs)
+    knowing = 0
+    for other in (agent for agent in agents if agent is not accused and agent.agency in newest["roots"]):
+        log = other.standing.log
+        knowing += any(rule == "adopt.undecided" for rule, *_ in other.found) or bool(
+            log and pins_missing_card(log.whos[other.standing.end(log)], accused.agency, newest, cards)
+        )
+    is_excused = (is_damaged and accused.opened_era > int(era)) or knowing >= f(len(newest["roots"]))
+    return ("log.unsettled", origin, index, "bundle") if is_excused else problem
 
 
 def available_cards(agents: list[AgencyReading]) -> dict[bytes, dict[str, Any]]:

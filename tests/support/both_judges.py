@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import asdict
 from functools import lru_cache
 
 from ledger.errors import LedgerError
@@ -58,6 +59,11 @@ class OurJudge:
         """Return the verdict on a file or an id."""
         return verdict_by(Answers(ledger=self._ledger, views=self.accepted), data, level)
 
+    def issuer(self, data: bytes, level: Level = "certified") -> dict[str, str] | None:
+        """Return the school that the verdict on a proven file names."""
+        proven = judge(claim_in(data), Answers(ledger=self._ledger, views=self.accepted), level)
+        return proven.scope and asdict(proven.scope.about)
+
 
 class BothJudges(OurJudge):
     """The same reader, who asserts at each step that the independent verifier agrees."""
@@ -79,6 +85,8 @@ class BothJudges(OurJudge):
         result = record.judge(claim, self._theirs, level)
         theirs = result if isinstance(result, set) else Place(*result)
         assert ours == theirs, f"our verdict is {ours}, and the second verifier's {theirs}"
+        if isinstance(ours, Place):
+            assert self.issuer(data, level) == record.issuer_of(claim, self._theirs)
         if claim.record and isinstance(ours, Place):
             assert self.wording(data) == self._their_wording(claim)
         return ours

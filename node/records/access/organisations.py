@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
-from ledger.governance.authorization import EARLY_DAYS, PlacedGrant, valid_grants
+from ledger.governance.authorization import PlacedGrant, valid_grants_on
 from ledger.governance.events import parse_scope
 from ledger.records.record import Record
 from ledger.records.rights import MARK_BYTES, is_own, mark_of
@@ -57,12 +57,7 @@ class Organisations:
         authority = self.sequencer.state.authority
         if leaf.header.author not in authority.grants:
             return None
-        in_force = [
-            placed
-            for placed in valid_grants(authority, leaf.header.author)
-            if placed.place < entry.place
-            and placed.grant.valid_from - EARLY_DAYS <= leaf.day <= placed.grant.valid_until
-        ]
+        in_force = valid_grants_on(authority, leaf.header.author, leaf.day, entry.place)
         for scope in _named_scopes(reversed(in_force), self.bodies.scopes):
             if is_own(scope, record):
                 return self._organisation(scope.unit, scope.about)

@@ -79,10 +79,11 @@ def test_a_proof_that_fails_shows_no_record(world: World) -> None:
 @pytest.mark.slow
 def test_each_byte_changed_is_never_verified_as_the_same(world: World) -> None:
     proof = shown(world.logs["district"])
+    source = MemorySource(world.tree())
     for place in range(len(proof)):
         spoiled = bytearray(proof)
         spoiled[place] ^= 1
-        assert judge(world, bytes(spoiled)).verdict != "verified", place
+        assert verify_proof(bytes(spoiled), source, world.ledger_id).verdict != "verified", place
 
 
 def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
