@@ -42,7 +42,10 @@ def next_steps(home: Path) -> list[Step]:
         return [
             office,
             (say("Enrol a pupil"), "pledger enrol --help"),
-            (say("Enrol a class"), "pledger import class.csv --notice-file notice.pdf --shown-on DATE"),
+            (
+                say("Enrol a list of people"),
+                "pledger import class.csv --notice-file notice.pdf --shown-on DATE",
+            ),
             (say("See who has which rights"), "pledger staff list"),
         ]
     return [

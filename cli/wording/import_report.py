@@ -97,7 +97,7 @@ def suggestion_lines(words: Mapping[Question, str], preview: Preview) -> Iterato
     """Yield a line for each word or heading of the file, with its suggested meaning."""
     for question, value in words.items():
         if question.field == "school":
-            yield from (say("“{name}” → your school", name) for name in value.split("|"))
+            yield from (say("“{name}” → your organisation", name) for name in value.split("|"))
             continue
         choices = worded(question, preview.reading, preview.school, preview.today).choices
         meaning = (

@@ -99,9 +99,9 @@ def _result_lines(recording: SubmitResult) -> Iterator[Part]:
         yield caveat
     if recording.pupils_left:
         yield say(
-            "{count} pupil is marked in the class register as having left",
+            "{count} pupil is marked in the register as having left",
             recording.pupils_left,
-            plural="{count} pupils are marked in the class register as having left",
+            plural="{count} pupils are marked in the register as having left",
         )
 
 

@@ -90,7 +90,7 @@ def _labels_new_fields(difference: Difference, path: list[str], before: dict[str
 def _new_kind_lines(name: str, schema: dict[str, Json]) -> Iterator[str]:
     """Yield a kind's title, explanation, fields and terms; and then whatever else its JSON has."""
     kind = schema["kinds"][name]
-    usual = blank_achievement()
+    usual = blank_achievement(schema)
     fields = kind["schema"]["properties"]
     shared = [field for field, part in usual["schema"]["properties"].items() if fields.get(field) == part]
     optional = [field for field in shared if field not in kind["schema"]["required"]]

@@ -35,9 +35,16 @@ def program_schema() -> dict[str, Json]:
     return value
 
 
-def blank_achievement() -> dict[str, Json]:
-    """Return the members that all achievements begin with: the shared fields, and their uses."""
-    return dict(json.loads(shipped_text("record_types.json"))["achievement"])
+def blank_achievement(schema: dict[str, Json] | None = None) -> dict[str, Json]:
+    """Return what all achievements begin with: the shared fields, and their uses.
+
+    If ``schema`` is that of a ledger without classes, no achievement has the level "school".
+    """
+    blank: dict[str, Json] = json.loads(shipped_text("record_types.json"))["achievement"]
+    enrolment = schema and schema["kinds"].get("enrolment")
+    if enrolment and "class_level" not in enrolment["schema"]["properties"]:
+        blank["schema"]["properties"]["level"]["enum"].remove("school")
+    return blank
 
 
 def own_frame(acts: dict[str, Json], article: str, *, is_school: bool) -> dict[str, Json]:
@@ -55,12 +62,21 @@ def own_frame(acts: dict[str, Json], article: str, *, is_school: bool) -> dict[s
     marks["schema"]["allOf"].pop()  # the condition about state exams
     marks["schema"]["properties"]["result_type"]["enum"] = ["term", "year"]
     if not is_school:
-        kinds["enrolment"]["schema"]["properties"]["class_level"]["maximum"] = 0
-        marks["writers"] = []
-        kinds["attendance_summary"]["writers"] = []
+        _remove_classes(kinds)
     for kind in kinds.values():
         kind |= {"act": next(iter(acts), ""), "article": article}
     return value | {"acts": acts}
+
+
+def _remove_classes(kinds: dict[str, Json]) -> None:
+    enrolment = kinds["enrolment"]["schema"]
+    del enrolment["properties"]["class_level"]
+    enrolment["properties"]["entry_type"]["enum"].remove("next_year")
+    enrolment["required"] = ["org_id", "date"]
+    kinds["subject_result"]["writers"] = []
+    kinds["attendance_summary"]["writers"] = []
+    for kind in kinds.values():
+        kind["readers"] = [right for right in kind["readers"] if right[0] != "class_teacher"]
 
 
 def patched(value: Json, patch: Json) -> Json:

@@ -17,7 +17,7 @@ const OTHER = "other";
 function slipFields(hint) {
   const listed = agencies().filter(({urls}) => urls.length);
   const options = [["", t("Choose")], ...listed.map(({urls, title}) => [urls[0] + "/", title])];
-  const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
+  const address = field("node", t("Address"), t("As on the slip, for example https://records.example"), {type: "url"});
   const agencyHint = t("Choose the agency only if you typed the slip's digits instead of pasting its address.");
   return [
     field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
@@ -45,7 +45,7 @@ function firstSlip() {
   };
   return [
     heading(t("What is printed on your slip?")),
-    paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
+    paragraphs(t("The slip has 8 groups of 6 digits, beside the QR code.")),
     formOf(slipFields(t("Type the digits with or without spaces, or paste the whole address.")), t("Continue"), take),
     optionalNote()
   ];
@@ -57,9 +57,9 @@ function formerSchoolWarning() {
     heading(t("Start from the new slip")),
     paragraphs(
       t(
-        "You opened this page with the slip of a school that your child has left. Open the current school's slip instead, and add this slip there."
+        "You opened this page with the slip of an organisation that the pupil has left. Open the current organisation's slip instead, and add this slip there."
       ),
-      t("Never add the new slip here: the former school's computer could find out where your child is now.")
+      t("Never add the new slip here: the former organisation's server could find out where the pupil is now.")
     ),
     back()
   ];
@@ -83,18 +83,18 @@ function addSlip() {
   const content = [
     note(
       "wait",
-      t("Has your child left {school}? If so, do not add slips here: open the current school's slip and add them there.", {
+      t("Has the pupil left {school}? If so, do not add slips here: open the current organisation's slip and add them there.", {
         school: schoolOf(slips[0])
       })
     ),
     slipFields(t("Type the digits with or without spaces, or paste the whole address.")),
-    choices("radio", t("Which child is the slip for?"), [...whose, [OTHER, t("Another child")]], "child"),
+    choices("radio", t("Whose slip is it?"), [...whose, [OTHER, t("Somebody else's")]], "child"),
     choices(
       "radio",
-      t("Does the child still go to that school or club?"),
+      t("Is the pupil still enrolled there?"),
       [
         ["yes", t("Yes")],
-        ["no", t("No, it is a former school or club")]
+        ["no", t("No, not any more")]
       ],
       "goes"
     ),
@@ -116,7 +116,7 @@ function slipSettings(slip) {
     return showChild(slipsOf(slip.child).length ? slip.child : slips[0].child);
   };
   const rows = [
-    !slip.isFormer && row(t("The child has left this school or club"), leave),
+    !slip.isFormer && row(t("The pupil has left this organisation"), leave),
     row(t("Remove this slip from the page"), remove)
   ];
   return slip === slips[0] ? [] : rows;

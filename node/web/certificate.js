@@ -74,7 +74,7 @@ function issuedText(issuer) {
 }
 
 function signatureLines() {
-  const lines = [t("Head teacher"), t("Date"), t("School stamp")].map((text) => el("p", {class: "sign"}, text));
+  const lines = [t("Position and signature"), t("Date"), t("Official stamp")].map((text) => el("p", {class: "sign"}, text));
   return el("div", {class: "paper"}, el("div", {class: "three soft"}, lines));
 }
 

@@ -21,7 +21,7 @@ function start() {
 }
 
 function tooOld() {
-  const advice = t("Open the slip on a newer phone or a computer. You can also do everything on paper at the school.");
+  const advice = t("Open the slip on a newer phone or a computer. You can also do everything on paper at the office.");
   return [heading(t("This phone is too old for this page")), paragraphs(advice)];
 }
 
@@ -30,7 +30,7 @@ function needsHttps() {
     heading(t("This address is not safe")),
     paragraphs(
       t("This page works only if its address begins with https://, or if you open it from a saved file."),
-      t("Type the address exactly as it is printed on the slip. If you already did, tell the school.")
+      t("Type the address exactly as it is printed on the slip. If you already did, tell the office.")
     )
   ];
 }

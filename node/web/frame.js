@@ -75,15 +75,15 @@ class Wrong extends Error {
 }
 
 const PROBLEMS = {
-  lost: n("The school's computer did not respond. Check your internet connection, then try again."),
+  lost: n("The server did not respond. Check your internet connection, then try again."),
   old_browser: n("This browser is too old for this page. Open it on a newer phone or a computer."),
-  busy: n("The school's computer is busy. Try again in a few minutes."),
-  undone: n("The school's computer did not respond, and nothing has been changed so far. You can try again."),
-  ended: n("The school has cancelled this slip. If it is yours, ask the school for a new one."),
-  stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
+  busy: n("The server is busy. Try again in a few minutes."),
+  undone: n("The server did not respond, and nothing has been changed so far. You can try again."),
+  ended: n("The organisation has cancelled this slip. If it is yours, ask the office for a new one."),
+  stolen: n("This slip no longer works. It is not your fault: the office will give you a new one."),
   too_long: n("The chosen records do not fit into one link. Choose fewer organisations."),
-  "node.left": n("This is no longer possible: the school's agency has permanently left the ledger."),
-  "node.undecided": n("The school's computer is not ready yet. Try again in a few days."),
+  "node.left": n("This is no longer possible: the organisation's agency has permanently left the ledger."),
+  "node.undecided": n("The server is not ready yet. Try again in a few days."),
   "node.unreadable": n("You cannot do that with this slip."),
   "limit.requests": n(
     "Nothing was changed: this slip has too many active shares and erasure requests. Undo one of them first. You can still report mistakes and restrict the records."
@@ -101,7 +101,7 @@ function problemText(problem) {
   if (!(problem instanceof Problem)) return t("The browser reports an error: {error}", {error: String(problem)});
   if (has(PROBLEMS, problem.code)) return translated(PROBLEMS[problem.code]);
   return t(
-    "The school's computer sent an unexpected response. Try again later. If that does not help, tell the school."
+    "The server sent an unexpected response. Try again later. If that does not help, tell the office."
   );
 }
 
@@ -136,7 +136,7 @@ function showProgress() {
 
 function progressText() {
   if (!pauses) return isSlow ? t("One moment…") : "";
-  return t("The school's computer is busy. Keep this page open: it will retry automatically (attempt {number}).", {
+  return t("The server is busy. Keep this page open: it will retry automatically (attempt {number}).", {
     number: pauses + 1
   });
 }

@@ -84,7 +84,7 @@ function linkForm(draft) {
   };
   const host = {agency: first.seen.about.registered_by, host: hostOf(first.node.url)};
   const content = [
-    el("div", {class: "card after"}, choice("checkbox", "everything", "1", t("All marks and achievements"))),
+    el("div", {class: "card after"}, choice("checkbox", "everything", "1", t("All results and achievements"))),
     slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
     field("label", t("Who is the link for?"), t("Only you see this label."), {
       type: "text",
@@ -100,10 +100,10 @@ function linkForm(draft) {
     ),
     paragraphs(
       t(
-        "Anyone with the link will see the child's name and these records. You can disable the link, but people may keep what they have read."
+        "Anyone with the link will see the name and these records. You can disable the link, but people may keep what they have read."
       )
     ),
-    soft(t("The link's address is {host}, so anyone who opens it will know that the child has records at {agency}.", host)),
+    soft(t("The link's address is {host}, so anyone who opens it will know that the records are kept by {agency}.", host)),
     el(
       "p",
       {},
@@ -125,19 +125,18 @@ function linkForm(draft) {
   return {
     title: t("Share or print"),
     main: [heading(t("What do you want to show?")), form],
-    footer: paragraphs(t("The link also stops working if your slip is cancelled, or when the child turns 18."))
+    footer: paragraphs(t("The link also stops working if your slip is cancelled, or if a pupil under 18 comes of age."))
   };
 }
 
 function choicesOf(slip, first, draft) {
   const warning = t(
-    "If you moved away for your safety, leave this school out of the link: its agency would " +
-    "see the internet (IP) address of everyone who opens the link."
+    "If you moved away for your safety, leave this organisation out of the link: its agency would see the internet (IP) address of everyone who opens the link."
   );
-  const former = slip.isFormer && row([t("A former school"), el("p", {class: "soft is-wait"}, warning)]);
+  const former = slip.isFormer && row([t("A former organisation"), el("p", {class: "soft is-wait"}, warning)]);
   const isOpen = openSlipsOf(slip.child).includes(slip);
   const colour = isOpen && colouringOf(slip.child)(slip.seen.about);
-  const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Load this school's records"), () => goToSlip(slip))];
+  const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Load this organisation's records"), () => goToSlip(slip))];
   const lacksName = slip === first && !slipsOf(slip.child).some(({name}) => name);
   const mayNeedName = isOpen && (lacksName || has(draft.names, slip.number));
   const attributes = {type: "text", "data-slip": slip.number, value: draft.names[slip.number]};
@@ -146,8 +145,8 @@ function choicesOf(slip, first, draft) {
     mayNeedName &&
       field(
         "name-" + slip.number,
-        t("The child's name"),
-        t("Type the name as it is on the slip. It is not sent to the school's computer."),
+        t("Name on the slip"),
+        t("Type the name as it is on the slip. It is not sent to the server."),
         attributes
       )
   ];
@@ -226,7 +225,7 @@ async function recordedName(slip, draft) {
   redraw();
   const text = wasTyped
     ? t("That name does not match the slip. Type it exactly as it is printed there.")
-    : t("Type the child's name as it is printed on this slip.");
+    : t("Type the name as it is printed on this slip.");
   throw new Wrong(text, document.getElementById("name-" + slip.number));
 }
 

@@ -112,7 +112,7 @@ async function visitLinks() {
 }
 
 function linkTitle({label, by_school, is_part}) {
-  if (by_school) return t("Certificate from the school");
+  if (by_school) return t("Official certificate");
   return is_part ? t("Records included in a link that was made with another slip") : label || t("Link");
 }
 

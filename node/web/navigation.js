@@ -58,7 +58,7 @@ function redraw() {
   const page = Array.isArray(content) ? {main: el("div", {class: "stack"}, content)} : content;
   const isInside = visited[current] !== home && slips.some((slip) => slip.seen);
   const promise = t(
-    "Never tell anyone your 16 digits, not even the school. We never ask for passwords, passports or SMS codes."
+    "Never tell anyone your 16 digits, not even our staff. We never ask for passwords, passports or SMS codes."
   );
   draw(
     Object.assign({footer: paragraphs(promise), back: isInside && link("‹ " + t("Portfolio"), toHome)}, page),

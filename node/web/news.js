@@ -15,11 +15,11 @@
 // A family has been handed the notice, and knows which class the child is in.
 const NEVER_NEW = ["notice", "enrolment"];
 const CAUSES = {
-  restore: n("The school's computer was restored from a backup on {day}."),
-  rollback: n("On {day}, the database on the school's computer went back to an earlier state."),
-  fork: n("The school's computer had two conflicting histories of its records. This was repaired on {day}."),
-  keys: n("On {day}, the school's computer lost the keys to some of its records."),
-  repair: n("The history of records on the school's computer was repaired on {day}.")
+  restore: n("The server was restored from a backup on {day}."),
+  rollback: n("On {day}, the database on the server went back to an earlier state."),
+  fork: n("The server had two conflicting histories of its records. This was repaired on {day}."),
+  keys: n("On {day}, the server lost the keys to some of its records."),
+  repair: n("The history of records on the server was repaired on {day}.")
 };
 
 // Returns the notices of a slip. They name the organisation if there are several.
@@ -36,7 +36,7 @@ function notices(slip) {
     "Viewing, sharing and erasing records are paused for a few days. You can still restrict the records and undo your sharing or erasure requests."
   );
   const left = t(
-    "The school's agency has left the ledger. Nothing new is recorded, and you cannot share records or create links. You can still read, dispute, restrict and erase records, and undo your requests."
+    "The organisation's agency has left the ledger. Nothing new is recorded, and you cannot share records or create links. You can still read, dispute, restrict and erase records, and undo your requests."
   );
   return [
     seen.has_left && note("wait", whose(), paragraphs(left)),
@@ -48,7 +48,7 @@ function notices(slip) {
 
 // Says why a node may have lost data. A loss that was stored before release 0.5.0 has no reason.
 function causeText({on, reason}) {
-  const text = has(CAUSES, reason) ? CAUSES[reason] : n("The school's computer was restored or repaired on {day}.");
+  const text = has(CAUSES, reason) ? CAUSES[reason] : n("The server was restored or repaired on {day}.");
   return translated(text, {day: dayText(on)});
 }
 
@@ -148,11 +148,11 @@ function newsOf(slip) {
 function newLine(slip, record) {
   const about = record.kind === "reply" && recordOf(slip, record.fields.target);
   if (about)
-    return t("{record}: the school has replied that the record is correct. If you disagree, ask to see the teacher's mark book.", {
+    return t("{record}: the organisation has replied that the record is correct. If you disagree, ask to see the original, such as the mark book.", {
       record: lineOf(about)
     });
   const old = recordOf(slip, hex(record.replaces));
   return old
-    ? t("{record}: the school has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)})
+    ? t("{record}: the organisation has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)})
     : lineOf(record);
 }

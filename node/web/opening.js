@@ -73,7 +73,7 @@ async function showChild(child) {
 }
 
 function optionalNote() {
-  return soft(t("Using this page is optional. If you would rather not, just close it: nothing changes at school."));
+  return soft(t("Using this page is optional. If you would rather not, just close it: that makes no difference to anything else."));
 }
 
 // Returns the page header for a slip whose records are not shown yet.
@@ -111,7 +111,7 @@ function slipStatus(slip) {
       return [
         t("The slip is not ready yet"),
         restores(slip.state),
-        paragraphs(t("The school's computer is not ready yet. Try again in a few days."))
+        paragraphs(t("The server is not ready yet. Try again in a few days."))
       ];
     case "waits":
       return said(
@@ -123,41 +123,39 @@ function slipStatus(slip) {
       return said(
         t("This slip no longer works"),
         t(
-          "The school cancelled this slip on {day}. The school office can tell you why, and what to do. The child's records have been kept.",
+          "This slip was cancelled on {day}. The office can tell you why, and what to do. The records have been kept.",
           {day}
         )
       );
     case "of_age":
       return said(
-        t("Your child is eighteen"),
+        t("The pupil is now eighteen"),
         t(
-          "From the age of 18 your child controls the records, so your slip stopped working on {day}. Nothing was wrong with it.",
+          "From the age of 18 everybody controls their own records, so your slip stopped working on {day}. Nothing was wrong with it.",
           {day}
         ),
-        t("If your child is under 18, call the school.")
+        t("If the pupil is under 18, call the office.")
       );
     case "lapsed":
       return said(
         t("This slip no longer works"),
-        t("The slip had to be opened by {day}. Ask the school for a new one.", {day})
+        t("The slip had to be opened by {day}. Ask the office for a new one.", {day})
       );
     case "other_opened":
       return said(
-        t("Another slip for this child was opened on {day}", {day}),
-        t("If nobody in your family opened that slip, tell the school today. The school will " +
-          "cancel it and give you a new one."),
-        t("If your family opened that slip and you want a second one, ask the school. Two " +
-          "members of staff have to approve it.")
+        t("Another slip for these records was opened on {day}", {day}),
+        t("If nobody in your family opened that slip, tell the office today. The office will cancel it and give you a new one."),
+        t("If your family opened that slip and you want a second one, ask the office. Two members of staff have to approve it.")
       );
     case "unknown":
       return said(
-        t("The school has no record of this slip"),
-        t("Check that your slip has the number {number}. If it does, ask the school for a new slip.", {
+        t("This slip is not registered"),
+        t("Check that your slip has the number {number}. If it does, ask the office for a new slip.", {
           number: numberText(slip.number)
         })
       );
     default:
-      return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new slip."));
+      return said(t("This slip no longer works"), t("It is not your fault: the office will give you a new slip."));
   }
 }
 
@@ -177,8 +175,8 @@ function unopened(slip) {
   return [
     paragraphs(
       t("Nobody has opened this slip yet."),
-      t("You will see marks, awards, and who looked at them. Have a pen ready."),
-      t("If this is not your child's slip, do not open it: give it back to the school.")
+      t("You will see results, awards, and who looked at them. Have a pen ready."),
+      t("If this slip was not meant for you, do not open it: give it back to the office.")
     ),
     restores(slip.state),
     knownDigits() ? withKnown : buttons(button(t("Open it"), takeNew)),
@@ -246,10 +244,10 @@ function typeDigits(slip) {
     el("h2", {}, t("Nobody wrote the 16 digits on your slip?")),
     paragraphs(
       t(
-        "This slip was first opened on {day}, between {from} and {to}. If that was not your family, ring the school today: it will cancel this slip and give you a new one.",
+        "This slip was first opened on {day}, between {from} and {to}. If that was not your family, ring the office today: it will cancel this slip and give you a new one.",
         {day: dayText(on), from: clock(hour), to: clock(hour + 1)}
       ),
-      t("If you lost the digits, ask the school for a new slip. Nobody there knows them.")
+      t("If you lost the digits, ask the office for a new slip. Nobody there knows them.")
     )
   ];
 }
@@ -283,7 +281,7 @@ function newDigits(slip) {
     el("div", {class: "secret screen"}, el("strong", {}, t("Never tell anyone these 16 digits")), digits),
     paragraphs(
       t(
-        "These digits are your key. Type them on this page only. The school, teachers and officials will never ask for them. Anyone who asks is a fraudster."
+        "These digits are your key. Type them on this page only. Staff and officials will never ask for them. Anyone who asks is a fraudster."
       ),
       slip.key
         ? t("Cross out the old digits: they stop working when you have typed the new digits.")
@@ -333,7 +331,7 @@ async function openWith(slip, digits) {
   );
   const answer = await unlessRefused(asked, null);
   if (!answer)
-    throw new Wrong(t("This slip is not registered with the school, or no longer works. Ask for a new one."));
+    throw new Wrong(t("This slip is not registered, or no longer works. Ask for a new one."));
   const isOurs =
     !answer.opened && !answer.other_opened && (slip.digits === digits || (await loadWithDigits(slip, digits)));
   slip.drawn = "";

@@ -43,7 +43,7 @@ function shareStep(slip, said) {
   const advice = paragraphs(
     t("Choose the office that asked you for the records. If you share nothing, nothing changes."),
     t(
-      "Anyone with another slip for this child can see that you are sharing records, but not with whom. Nobody is told if you save a file."
+      "Anyone with another slip for these records can see that you are sharing records, but not with whom. Nobody is told if you save a file."
     )
   );
   const list = choices(type, legend, options);
@@ -140,7 +140,7 @@ function whoText({role, about}) {
 function whoLooked(slip) {
   const {looks, keys, key: own, visits} = slip.seen;
   const hourly = (hour) => t("during the hour from {hour}", {hour: hourText(hour)});
-  const copied = t("to copy the school's own records to a school computer that lacked them, such as a new one");
+  const copied = t("to copy the organisation's own records to a staff computer that lacked them, such as a new one");
   const lookFacts = (access) => [
     el("h2", {}, capital(whoText(access))),
     facts([
@@ -154,7 +154,7 @@ function whoLooked(slip) {
   ];
   const keyRow = (key) => {
     const title = slipText({number: key.slip}) + (key.slip === own.slip ? " (" + t("this one") + ")" : "");
-    const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("cancelled by the school")];
+    const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("cancelled by the organisation")];
     return row([
       el("b", {}, title),
       soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))
@@ -164,9 +164,9 @@ function whoLooked(slip) {
     heading(t("Who looked")),
     soft(schoolOf(slip)),
     paragraphs(
-      t("The school works with copies of its own records. This list does not show who looks at the copies."),
+      t("The organisation works with copies of its own records. This list does not show who looks at the copies."),
       looks.length
-        ? t("To ask why someone looked, give the school the number shown below. The school has to answer.")
+        ? t("To ask why someone looked, give the office the number shown below. The office has to answer.")
         : t("Nobody else has looked yet, not counting visitors to links and certificates."),
       t("Visits to your links and certificates are not listed here. They are counted separately:")
     ),

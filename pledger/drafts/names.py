@@ -282,8 +282,8 @@ def number_fault(
     for number in (local_id, second_number if is_comparable else ""):
         if number not in ("", pupil.second_number) and owners.get(number) != pupil:
             return Sentence(
-                "{name} does not have the number {number} in the class register. If the file uses other "
-                "numbers than the register, ignore that column.",
+                "{name} does not have the number {number} in the register. If the file uses other numbers "
+                "than the register, ignore that column.",
                 name=pupil.name,
                 number=number,
             )

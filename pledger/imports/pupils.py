@@ -133,7 +133,7 @@ class PupilChooser:
         for row, mention in self._mentions.items():
             pupils, why = decided[mention]
             if not why and (row in twice or pupils[0].local_id in several):
-                why = Sentence("this name is listed twice: are these two children?")
+                why = Sentence("this name is listed twice: are these two people?")
             answer = self._answer_for_row(row, pupils) if is_answered else ""
             if answer not in ("", LATER):
                 chosen[row] = answer
@@ -222,13 +222,11 @@ class PupilChooser:
     def _disagreement(self, mention: Mention, pupil: KnownPupil) -> str:
         """Return how a row contradicts what the class register says about a pupil, or ""."""
         if mention.numbered(self._school.pupils) and not is_called(pupil.name, mention.name):
-            return Sentence(
-                "{local_id} is {name} in the class register", local_id=pupil.local_id, name=pupil.name
-            )
+            return Sentence("{local_id} is {name} in the register", local_id=pupil.local_id, name=pupil.name)
         if fault := number_fault(pupil, mention.local_id, mention.second_number, self._school.pupils.by_id):
             return fault
         if pupil.school and mention.school not in ("", pupil.school):
-            return Sentence("the class register has this name in another school: who is it?")
+            return Sentence("the register has this name in another organisation: who is it?")
         if not all(self._fits(name, mention, pupil) for name in mention.classes):
             return Sentence("the class register has this name in another class: who is it?")
         return ""
@@ -255,7 +253,7 @@ class PupilChooser:
         pupils = self._found[mention]
         class_name = mention.class_name
         if not pupils:
-            return (), Sentence("not in the class register: who is it?")
+            return (), Sentence("not in the register: who is it?")
         if not self._agreeing[mention]:
             return pupils, self._disagreement(mention, pupils[0])
         pupils = self._agreeing[mention]
@@ -270,13 +268,13 @@ class PupilChooser:
         """Return why the user must confirm the only pupil who matches a row, or ""."""
         is_by_name = not mention.numbered(self._school.pupils)
         if is_by_name and self._is_mixed:
-            return Sentence("most rows do not match the class register: is this your pupil?")
+            return Sentence("most rows do not match the register: is this your pupil?")
         if is_by_name and mention.second_number and self._has_numbers:
-            return Sentence("the class register does not have this row's number: is this your pupil?")
+            return Sentence("the register does not have this row's number: is this your pupil?")
         if is_by_name and mention.lacks_school:
-            return Sentence("this row names no school: is this your pupil?")
+            return Sentence("this row names no organisation: is this your pupil?")
         if pupil.has_left and needs_notice and not _is_from_before_leaving(mention, pupil):
-            return Sentence("the matching pupil has left the school: do you mean this pupil?")
+            return Sentence("the matching pupil has left the organisation: do you mean this pupil?")
         return ""
 
     def _main_class(self) -> str:

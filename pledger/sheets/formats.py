@@ -150,8 +150,8 @@ def _lacks_roles(sheet: Sheet) -> bool:
 
 def _export_error(file: str, what: str) -> ListMalformed:
     text = Sentence(
-        "the file is {what}. It cannot be imported: export the pupils or their marks from your school's "
-        "system as a single table, in XLSX or CSV",
+        "the file is {what}. It cannot be imported: export the pupils or their marks from your system as a "
+        "single table, in XLSX or CSV",
         what,
     )
     return no_list(file, text)

@@ -12,11 +12,11 @@ from tests.support.agencies import Agency, records_of
 from tests.support.memory_ledger import record
 from tests.support.operator_commands import accept
 
-HOME, LOOKED = "Records of your child", "Who looked"
+HOME, LOOKED = "Your records", "Who looked"
 DIGITS_ASKED = "Which 16 digits did you write on the slip?"
 WAYS = {
     "Erase": ("Hide or erase records", "Have records erased"),
-    "Say no": ("Hide or erase records", "Show nothing outside the school, or record less"),
+    "Say no": ("Hide or erase records", "Show nothing outside the organisation, or record less"),
     "Share": ("Let one other office see some records",),
     "Download": ("Save everything",),
     "New digits": (LOOKED, "New digits"),
@@ -100,7 +100,7 @@ def ask_to_erase(browser: Browser) -> None:
     begin(browser, "Erase", "What is to be erased?")
     assert not browser.driver.find_elements("css selector", ":checked")
     browser.choose("GTO fitness badge")
-    browser.press("Continue", "For which school year?")
+    browser.press("Continue", "For which year?")
     browser.choose("2025/2026")
     browser.press("Continue", "Erase these records?")
 

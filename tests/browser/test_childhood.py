@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 BORN = datetime.datetime.now(datetime.UTC).year - 4
 """The child was born in January of this year, so she turns five next January."""
-WITHHELD = "A former school does not show what clubs"
+WITHHELD = "A former organisation does not show what clubs"
 EXPIRED = "Each record is destroyed when its retention period ends"
 OFFER = "Show the records from"
 
@@ -102,7 +102,7 @@ class Childhood:
         type_digits(phone, DIGITS, NAME)
         for left in range(len(former), 0, -1):
             offers = [text for text in phone.buttons if text.startswith(OFFER)]
-            assert len(offers) == left and "No marks or awards" not in phone.text
+            assert len(offers) == left and "No results or awards" not in phone.text
             phone.press(offers[0])
             phone.wait_idle()
             if phone.heading == DIGITS_ASKED:

@@ -145,7 +145,7 @@ def test_three_slips_become_one_page_one_link_and_one_certificate(
         green = in_language(confirmed_by("council", "sport", "music"), language)
         assert verdict(phone, address) == ("green", green)
         assert (
-            say("The names match, but only the family vouches that these records are about the same child.")
+            say("The names match, but only the family vouches that these records are about the same person.")
             in phone.text
         )
         judge()
@@ -205,7 +205,7 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
     phone.press("Add a slip", "Add a slip")
     phone.type("slip", former.address)
     phone.choose(NAME)
-    phone.choose("No, it is a former school or club")
+    phone.choose("No, not any more")
     phone.press("Add it", NAME)
     phone.open(phone.run("return location.href"))
     type_digits(phone, DIGITS, NAME)
@@ -218,7 +218,7 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
     assert "Star Reader" in phone.text
     saved = phone.run("return location.href")
     phone.press("Share or print", "What do you want to show?")
-    assert "for your safety, leave this school out of the link:" in phone.text
+    assert "for your safety, leave this organisation out of the link:" in phone.text
     phone.press("Show nothing", NAME)
     county.wait_certified()
     assert verdict(phone, make_link(phone, "with"))[0] == "green" and FORMER in phone.text
@@ -240,7 +240,9 @@ def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing
 
     phone.open(saved)
     type_digits(phone, DIGITS, NAME)
-    assert f"{FORMER}\nA former school." in phone.text and len(heard) == size, "no answer clears the mark"
+    assert f"{FORMER}\nA former organisation." in phone.text and len(heard) == size, (
+        "no answer clears the mark"
+    )
 
 
 def link_warnings(browser: Browser) -> list[str]:
@@ -269,7 +271,7 @@ def test_a_restriction_says_before_and_after_that_it_disables_links(phone: Brows
     address = make_link(phone, "University")
     phone.press("‹ Portfolio", NAME)
     begin(phone, "Say no", "What do you want to forbid?")
-    phone.choose("Do not show the records to anyone outside the school")
+    phone.choose("Do not show the records to anyone outside the organisation")
     phone.press("Continue", "Apply this restriction?")
     assert "are disabled, even those already handed out" in phone.text
     phone.press("Forbid it", "The restriction now applies")
@@ -350,7 +352,7 @@ def test_the_family_page_says_whose_word_certified_is(phone: Browser, county: Co
     county.wait_certified()
     enter(phone, club)
     phone.press_row("2nd place")
-    phone.wait_text("Certified, according to the school's computer. It says that")
+    phone.wait_text("Certified, according to the server. It says that")
 
 
 def test_no_family_forges_a_part(phone: Browser, county: County) -> None:

@@ -49,13 +49,13 @@ class ParentWithPhone:
         if self.digits:
             self.browser.wait(lambda: self.browser.driver.find_elements("name", "digits"))
             self.browser.type("digits", self.digits)
-            self.press("Show the records", "Records of your child")
+            self.press("Show the records", "Your records")
             return
         self.press("Open it", "Write these 16 digits on your slip")
         self.digits = self.browser.one(".digits").text.replace("\n", " ")
         self.press("I have written them down")
         self.browser.type("digits", self.digits)
-        self.press("Open the slip", "Records of your child")
+        self.press("Open the slip", "Your records")
 
 
 @pytest.fixture(params=["ru", pytest.param("en", marks=pytest.mark.long)])
@@ -115,21 +115,21 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
 
     mother.open()
     day = browser.run("return dayText(arguments[0])", now().date().isoformat())
-    answer = say("disputed; the school replied on {day} that the record is correct", day=day)
+    answer = say("disputed; the organisation replied on {day} that the record is correct", day=day)
     assert answer in browser.text
 
     mother.press("Hide or erase records", "Hide or erase records")
     mother.press("Have records erased", "What is to be erased?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
-    mother.press("Continue", "For which school year?")
+    mother.press("Continue", "For which year?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
     mother.press("Continue", "Erase these records?")
     mother.press("Erase", "The records are hidden")
-    mother.press("Back", "Records of your child")
+    mother.press("Back", "Your records")
     assert say("hidden; will be destroyed when the other parent agrees") in browser.text
     father.open()
     mother.press("Agree", "Have these records erased?")
     mother.press("Agree", "You have agreed to the erasure")
-    mother.press("Back", "Records of your child")
+    mother.press("Back", "Your records")
     on = browser.run("return dayText(daysAfter(arguments[0], 7))", now().date().isoformat())
     assert say("hidden; will be destroyed on {day}", day=on) in browser.text

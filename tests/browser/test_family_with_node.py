@@ -90,7 +90,7 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
 ) -> None:
     old = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
-    choose_first(browser, "Continue", "For which school year?")
+    choose_first(browser, "Continue", "For which year?")
     choose_first(browser, "Continue", "Erase these records?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)
@@ -118,7 +118,7 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     address = f"{node.url}{FAMILY_PATH}#{seed.hex()}"
     digits = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
-    choose_first(browser, "Continue", "For which school year?")
+    choose_first(browser, "Continue", "For which year?")
     choose_first(browser, "Continue", "Erase these records?")
     browser.press("Erase", "The records are hidden")
     restore = back_up(agency, tmp_path / "night")

@@ -75,13 +75,13 @@ def test_a_former_school_cannot_tell_which_node_served_the_page(
     press(browser, "password manager")
     browser.run("document.cookie = 'served=council'")
     browser.run(f"digits.value = '{DIGITS}'")
-    for text in ("Show the records", "A former school", "Use the same digits"):
+    for text in ("Show the records", "A former organisation", "Use the same digits"):
         press(browser, text)
     browser.wait_text("Star Reader")
     press(browser, "Add a slip")
-    browser.wait_text("Which child is the slip for?")
+    browser.wait_text("Whose slip is it?")
     browser.run("history.back()")
-    for text in ("Share or print", "All marks and achievements", "Make the link"):
+    for text in ("Share or print", "All results and achievements", "Make the link"):
         press(browser, text)
     browser.wait_text("Your link is ready")
     browser.open(school.check_address(former.part(school)))
@@ -102,7 +102,13 @@ def test_no_click_leads_to_a_former_school(browser: Browser, county: County) -> 
     school.ask("restrict", {"scope": "showing"})
     browser.open(with_former(school, former))
     type_digits(browser, DIGITS, NAME)
-    for text in ("A former school", "Use the same digits", "Share or print", "All marks", "Make the link"):
+    for text in (
+        "A former organisation",
+        "Use the same digits",
+        "Share or print",
+        "All results",
+        "Make the link",
+    ):
         press(browser, text)
     browser.wait_heading("Your link is ready")
     assert browser.one(".address").text.startswith(former.url)

@@ -29,7 +29,7 @@ class Newcomer:
         agency, school = NAMES[language]
         plain = {
             "Name of the agency that runs the node": agency,
-            "Name of the school": school,
+            "Name of the organisation": school,
             "Since when has the pupil attended this class in this school year? (YYYY-MM-DD)": str(
                 now().date()
             ),

@@ -191,7 +191,7 @@ def test_an_undone_erasure_and_a_barred_parent_do_not_come_back(any_district: Di
     [mark] = [record for record in seen["records"] if record["kind"] == "subject_result"]
     assert (mark["is_hidden"], mark["destroyed_on"]) == (1, "")
     with unlocked_office(district.clerk.home) as office:
-        assert "the erasure of these children's records is on hold" in office.get("classes")
+        assert "the erasure of these people's records is on hold" in office.get("classes")
         assert "Сказкина Алёна, 7а" in office.page.links
     assert district.marks_in_a_week() == {"held"}
 
@@ -550,7 +550,7 @@ def test_staff_cannot_misuse_the_sending_again(district: District) -> None:
         return str(caught.value)
 
     assert "only by the person who signed it last" in refusal(colleague, "resend", again)
-    assert "only staff of the school" in refusal(other, "slips", {"school": "school-1"})
+    assert "only staff of the organisation" in refusal(other, "slips", {"school": "school-1"})
     assert "restored again" in refusal(colleague, "resent", {"loss": bytes(32)})
     assert "has changed" in refusal(colleague, "confirm_slips", {"school": "school-1", "digest": bytes(32)})
     ending = OfStaff(name="end_slip", arguments=kept.envelopes()[0].arguments)

@@ -43,11 +43,11 @@ def test_a_year_of_files(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.Monke
         office.press("answer", NOTICE, shown_on="2026-09-01")
         assert "Wilson James · 10B" in office.text.partition("To be signed")[0], "asked above the button"
         assert "89 pupils are enrolled. Not everything" in office.press("sign")
-        assert "These children were left out: Wilson James 10B." in office.text
+        assert "These people were left out: Wilson James 10B." in office.text
         read(office, "students-on-roll.xlsx", ROLL)
         office.press("answer", NOTICE, shown_on="2026-09-01")
         office.fill(
-            next(label for label in office.page.labels if label.endswith("Is this a different child?"))
+            next(label for label in office.page.labels if label.endswith("Is this a different person?"))
         )
         assert "1 pupil is enrolled. Next, print the families' slips" in office.press("sign")
 

@@ -87,7 +87,7 @@ def invite(school: str | None, issuer: str | None, url: str | None, directory: P
     The invitation is not secret and grants no rights. Still, send it through a channel that the recipient
     trusts, because all later verification relies on it.
 
-    With --school or --issuer the invitation names that school, so its staff need not type its code.
+    With --school or --issuer the invitation names that organisation, so its staff need not type its code.
     """
     config = load_config(directory)
     if url is not None and not is_url(url):
@@ -202,7 +202,7 @@ class _Voting:
     "pledger admit CODE OTHER_CODE --root-key /media/stick/root.key",
 )
 @click.argument("codes", metavar="CODE...", nargs=-1, required=True)
-@click.option("--school", metavar="CODE", help="For staff: refuse a request for any other school.")
+@click.option("--school", metavar="CODE", help="For staff: refuse a request for any other organisation.")
 @click.option("--issuer", metavar="CODE", help="For staff: refuse a request for any other issuer.")
 @click.option("--role", help="For staff: a role in the record schema, such as clerk.")
 @click.option(

@@ -54,9 +54,9 @@ def ask_school_details(
 ) -> tuple[str | None, str | None, str | None]:
     """Return the name, town and telephone of a school. In a terminal, ask for each value that is None."""
     if title is None:
-        title = output.ask_line(say("Name of the school")) or None
+        title = output.ask_line(say("Name of the organisation")) or None
     if town is None:
-        town = output.ask_line(say("The school's town (Enter to skip)")) or None
+        town = output.ask_line(say("The organisation's town (Enter to skip)")) or None
     if telephone is None:
         telephone = _ask_telephone()
     return title, town, telephone
@@ -64,7 +64,9 @@ def ask_school_details(
 
 def _ask_telephone() -> str | None:
     """Ask for a telephone number until it is valid; return None for an empty answer."""
-    while telephone := output.ask_line(say("The school's telephone number for families (Enter to skip)")):
+    while telephone := output.ask_line(
+        say("The organisation's telephone number for families (Enter to skip)")
+    ):
         try:
             check_telephone(telephone)
         except Malformed as error:

@@ -179,7 +179,7 @@ def _advise_second_key(unit: str) -> None:
 
 
 @command("renew", "pledger staff renew --until LAST_DAY", "pledger staff renew --widen --school school-12")
-@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--school", metavar="CODE", help="Only the grants of this organisation.")
 @click.option("--until", type=ISO_DATE, help="The last day on which the rights are valid.")
 @click.option(
     "--widen",
@@ -432,7 +432,7 @@ def _show_sent(agency: AgencyDirectory, sent: SentEntry, value: dict[str, Any], 
 
 
 @command("list", "pledger staff list", "pledger staff list --school school-1")
-@click.option("--school", metavar="CODE", help="Only the grants of this school or issuer.")
+@click.option("--school", metavar="CODE", help="Only the grants of this organisation.")
 @directory_option
 @click.option("--node", "url", metavar="URL", help="The node's URL, if it differs from the configured one.")
 @home_option

@@ -79,7 +79,7 @@ def colleagues_command(
 
     The new member of staff uses --join and reads out the check code; one colleague then enters that code with
     --add. If you use public keys instead of a code, each of you must add the other. An automatic import (a
-    feed) receives only the class register, and no records.
+    feed) receives only the register, and no records.
     """
     if names_only and not add:
         raise Usage("--names-only works only together with --add")

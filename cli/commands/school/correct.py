@@ -108,7 +108,7 @@ def withdraw_command(
 ) -> None:
     """Withdraw a record, or a whole entry that was signed on this computer.
 
-    Any changes that it made to the class register are undone.
+    Any changes that it made to the register are undone.
 
     If a record was entered for the wrong pupil, move it instead: open the pupil's page in pledger office.
     """
@@ -200,7 +200,7 @@ def _preview_rows(session: Session, correction: Correction) -> list[list[str]]:
 
 def _local_id_of(session: Session, record: Record) -> str:
     pupil = session.register.with_pupil(record.pseudonym)
-    return pupil.local_id if pupil else say("not in the class register")
+    return pupil.local_id if pupil else say("not in the register")
 
 
 def _changes(correction: Correction) -> list[tuple[str, str, str]]:

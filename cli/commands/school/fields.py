@@ -44,7 +44,7 @@ def pupil_named(register: Register, typed: str) -> str:
         case [pupil] if pupil.is_here and words == _name_words(pupil.name):
             return pupil.local_id
         case [pupil] if pupil.left:
-            why = Sentence("this pupil has left the school, so use the local id: {pupils}")
+            why = Sentence("this pupil has left the organisation, so use the local id: {pupils}")
         case [_, _, *_]:
             why = Sentence("several pupils have this name, so use a local id: {pupils}")
         case _:
@@ -60,7 +60,7 @@ def _name_words(name: str) -> Counter[str]:
 
 def pupil_text(pupil: Pupil) -> str:
     """Return a pupil's local id, name and class for a message."""
-    return f"{pupil.local_id} ({pupil.name}, {pupil.class_name})"
+    return f"{pupil.local_id} ({pupil.name_and_class})"
 
 
 def with_today(cells: Mapping[str, str], kind: Kind) -> dict[str, str]:
@@ -95,7 +95,7 @@ def ask_kind(record_schema: RecordSchema) -> str:
 def ask_pupil(register: Register) -> str:
     """Return the local id of the pupil whom a person chooses; "" if nobody is enrolled."""
     pupils = in_order(pupil for pupil in register.pupils.values() if pupil.is_here)
-    choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name} ({pupil.local_id})" for pupil in pupils}
+    choices = {pupil.local_id: f"{pupil.name_and_class} ({pupil.local_id})" for pupil in pupils}
     return output.ask_choice(say("Which pupil?"), choices, is_required=True) if choices else ""
 
 

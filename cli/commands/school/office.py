@@ -21,7 +21,7 @@ from pledger.i18n import say
 )
 @home_option
 def office_command(*, no_browser: bool, home: Path) -> None:
-    """Do the work of a school office in the browser: lists, pupils, slips, and checking files.
+    """Do the work of an office in the browser: lists, pupils, slips, and checking files.
 
     The pages are served by this computer, and cannot be opened from any other. If the office is already
     running, the command opens it in the browser again.

@@ -310,7 +310,7 @@ def discard_command(session: Session, *, entry: str, yes: bool) -> None:
     output.show(
         {"discarded": name, "records": len(stored.records), "state": stored.state},
         say("discarded: entry {entry} ({records})", entry=name[:16], records=records),
-        *([say("the entry's changes to the class register were undone")] if stored.changes else []),
+        *([say("the entry's changes to the register were undone")] if stored.changes else []),
     )
 
 
@@ -320,9 +320,9 @@ def discard_command(session: Session, *, entry: str, yes: bool) -> None:
 def only_here_command(session: Session, *, yes: bool) -> None:
     """Confirm that this is now the only workspace that uses your key.
 
-    Load the other workspace's class register here first.
+    Load the other workspace's register here first.
 
-    If the same key is used in two workspaces, a child can be enrolled twice under different pseudonyms,
+    If the same key is used in two workspaces, a person can be enrolled twice under different pseudonyms,
     because neither workspace knows whom the other has enrolled. If the other workspace signs anything again,
     you will get another warning.
     """
@@ -331,8 +331,8 @@ def only_here_command(session: Session, *, yes: bool) -> None:
     if newest is not None and is_other:
         check_wanted(
             say(
-                "Entry {entry} was signed in another workspace. Have you loaded that workspace's class "
-                "register here, and stopped using that workspace?",
+                "Entry {entry} was signed in another workspace. Have you loaded that workspace's register "
+                "here, and stopped using that workspace?",
                 newest[0].hex()[:16],
             ),
             yes=yes,

@@ -145,17 +145,13 @@ def confirm_plan(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
 
 def enrolment_parts(enrolment: Enrolment) -> list[Part]:
     """Return the number of pupils to enrol in each class, and a table of children who need attention."""
-    classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items())
-    plan = say(
-        "{count} pupil to enrol, by class: {classes}",
-        count=len(enrolment.chosen),
-        classes=classes,
-        plural="{count} pupils to enrol, by class: {classes}",
-    )
+    count = len(enrolment.chosen)
+    plan = say("{count} pupil to enrol", count, plural="{count} pupils to enrol")
+    classes = ", ".join(f"{name} ({size})" for name, size in enrolment.classes.items() if name)
     parts = [
-        plan,
+        say("{pupils}, by class: {classes}", pupils=plan, classes=classes) if classes else plan,
         *(
-            [say("Pupils already in the class register, left unchanged: {count}", enrolment.here)]
+            [say("Pupils already in the register, left unchanged: {count}", enrolment.here)]
             if enrolment.here
             else []
         ),
@@ -165,7 +161,12 @@ def enrolment_parts(enrolment: Enrolment) -> list[Part]:
         for child in enrolment.children
         if child.text
     ]
-    return [
-        *parts,
-        *([Table(columns=["", *headings(["name", "class", "what"])], rows=rows)] if rows else []),
-    ]
+    return [*parts, with_classes(["row", "name", "class", "what"], rows)] if rows else [*parts]
+
+
+def with_classes(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
+    """Return a table of pupils. The column "class" is left out if nobody has a class."""
+    kept = [at for at, name in enumerate(columns) if name != "class" or any(row[at] for row in rows)]
+    return Table(
+        columns=headings([columns[at] for at in kept]), rows=[[row[at] for at in kept] for row in rows]
+    )

@@ -35,7 +35,7 @@ def record_value(
 def record_lines(session: Session, value: dict[str, Any], later: LaterChange | None) -> list[str]:
     """Return the lines that describe a record, given its `record_value`."""
     fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
-    pupil = value["pupil"] or say("not in the class register")
+    pupil = value["pupil"] or say("not in the register")
     of = [say("  amends  record {record}", value["supersedes"])] if value["supersedes"] else []
     return [
         say("record    {record}", value["record"]),
@@ -66,7 +66,7 @@ def change_text(session: Session, later: LaterChange) -> str:
     """Return a record's later change in words."""
     name = later.record.hash.hex()
     reason = later.record.fields.get("reason_code", "")
-    pupil = _right_pupil(session, later) or say("not in the class register")
+    pupil = _right_pupil(session, later) or say("not in the register")
     texts = {
         "corrected": say("corrected by record {record}", name),
         "withdrawn": say("withdrawn ({reason}) by record {record}", reason=reason, record=name),

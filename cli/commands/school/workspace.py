@@ -45,7 +45,7 @@ from pledger.workspace.sync.session import Session
 @click.argument("folder", type=FOLDER)
 @with_session
 def backup_command(session: Session, folder: Path) -> None:
-    """Back up your key, the class register and the signed lists as one encrypted file in a folder.
+    """Back up your key, the register and the signed lists as one encrypted file in a folder.
 
     Do this every week. The agency's node must be reachable. Backups expire: 15 to 30 days after the node
     erases a record, older backups can restore only the pupils' names.

@@ -176,7 +176,7 @@ def _join_as_staff(
     if is_new:
         invitation = parse_invitation(typed)
         if school is None and issuer is None and not invitation.unit:
-            school = output.ask_line(say("Code of your school")) or None
+            school = output.ask_line(say("Code of your organisation")) or None
         named = unit_of(school, issuer) if school or issuer or not invitation.unit else ("", False)
         unit, is_issuer = invited_unit(invitation, named[0], is_issuer=named[1])
         warn_of_cloud(home)
@@ -239,7 +239,7 @@ def _show_workspace(workspace: WorkspaceFolder, code: str | None) -> None:
             "unit": settings.unit,
             "node": settings.url,
         },
-        say("agency  {agency}, school or issuer {unit}", agency=settings.agency, unit=settings.unit),
+        say("agency  {agency}, organisation {unit}", agency=settings.agency, unit=settings.unit),
         say("node    {node}", settings.url),
         say("home    {home}", workspace.home),
         *steps,

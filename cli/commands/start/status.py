@@ -132,9 +132,7 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
     settings = workspace.settings
     whose = Section(
         value={"agency": settings.agency, "unit": settings.unit},
-        lines=[
-            say("School or issuer {unit}, at agency {agency}.", unit=settings.unit, agency=settings.agency)
-        ],
+        lines=[say("Organisation {unit}, at agency {agency}.", unit=settings.unit, agency=settings.agency)],
     )
     try:
         node_status = _fetch_own_status(workspace)
@@ -207,7 +205,7 @@ def _rights_section(workspace: WorkspaceFolder, passphrase: str | None, *, is_re
         )
     elif is_ending(last_day, today):
         line = say(
-            "Your rights end on {day}. Ask the registrar to renew the rights of your school.", last_day
+            "Your rights end on {day}. Ask the registrar to renew the rights of your organisation.", last_day
         )
     else:
         line = say("Your rights end on {day}.", last_day)

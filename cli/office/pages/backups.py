@@ -62,9 +62,7 @@ def fetch_again(office: Office, request: PageRequest) -> Job:
         return GoTo(
             "classes",
             Message(
-                say(
-                    "For some children you were given only their names, so their records were not downloaded."
-                )
+                say("For some people you were given only their names, so their records were not downloaded.")
             ),
         )
     return GoTo(

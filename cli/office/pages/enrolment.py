@@ -6,6 +6,7 @@ The form that adds a pupil has the columns of a class list, and the same checks.
 from __future__ import annotations
 
 import datetime
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -79,17 +80,11 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
             fault=say("Choose the privacy notice that the family was shown, and enter the date."),
         )
     typed = {name: clean(request.text(name)) for name in _CHILD_FIELDS}
-    if not (typed["class"] and typed["date"] and typed["entry_type"]):
-        return _new_pupil_form(
-            office,
-            request,
-            fault=say("Enter the class and the first day, and choose where the child comes from."),
-        )
     level = typed["class_level"] or level_of_class(office.view().register.pupils.values(), typed["class"])
-    if fault := class_fault(typed["class"], level):
-        return _new_pupil_form(office, request, fault=translated(fault))
+    if office.offers("classes") and (fault := _class_fault_of(typed, level)):
+        return _new_pupil_form(office, request, fault=fault)
     session = yield say("Contacting the server")
-    cells = {name: text for name, text in typed.items() if text} | {"class_level": level}
+    cells = {name: text for name, text in (typed | {"class_level": level}).items() if text}
     row = Row(file="", number=0, cells=cells, cell="1")
     enrolment = read_enrolment(session, [row], notice, {"1": True} if request.text("is_another") else {})
     [child] = enrolment.children
@@ -98,21 +93,30 @@ def add_pupil(office: Office, request: PageRequest) -> Job:
     shown = SigningTexts(
         title=say("Enrol {name}", typed["name"]),
         back=path_of(child.pupil),
-        done=say("The child is enrolled. Now make the family's slip."),
+        done=say("The enrolment is complete. Now make the family's slip."),
     )
     if not child.is_chosen:
         return refuse(child.text or say("{name} is enrolled already.", child.pupil.name))
     plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
     if plan.problems:
         return refuse(*map(problem_text, plan.problems))
-    rows = [
-        (say("Class"), "", class_text(child.row.cells["class"], level)),
-        (say("First day in the class"), "", day(child.row.cells["date"])),
-        (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
-        (say("Number"), "", " · ".join(child.pupil.numbers)),
-    ]
+    rows = [(say("Enrolled since"), "", day(child.row.cells["date"]))]
+    if office.offers("classes"):
+        rows = [
+            (say("Class"), "", class_text(child.row.cells["class"], level)),
+            (say("First day in the class"), "", day(child.row.cells["date"])),
+            (spoken("label", "entry_type"), "", word(child.row.cells["entry_type"], "entry_type")),
+        ]
+    rows.append((say("Number"), "", " · ".join(child.pupil.numbers)))
     sign = partial(record_enrolment, enrolment=enrolment, plan=plan, offline=False)
     return propose(office, session, shown, plan.records, sign, rows=rows)
+
+
+def _class_fault_of(typed: Mapping[str, str], level: str) -> str:
+    """Return why the form for a new pupil cannot put the child into a class, or ""."""
+    if not (typed["class"] and typed["date"] and typed["entry_type"]):
+        return say("Enter the class and the first day, and choose where the child comes from.")
+    return translated(class_fault(typed["class"], level))
 
 
 def shown_notice(office: Office, request: PageRequest) -> ShownNotice | None:
@@ -198,7 +202,7 @@ def join_pupils(office: Office, request: PageRequest, pupil: Pupil) -> Job:
         return pupil_page("twice.html", pupil, title=title, classes=other_pupils(view, pupil))
     session = yield say("Contacting the server")
     draft = draft_same_child(session, pupil, other)
-    rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
+    rows = [(other.name, other.local_id, say("the same person as {local_id}", pupil.local_id))]
     return propose_draft(office, session, signing_texts(pupil, title), draft, rows=rows)
 
 
@@ -233,7 +237,9 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     to_class = request.text("to")
     if not name:
         classes = [found.name for found in classes_of(office.view().register) if found.school == pupil.school]
-        title = say("Change class, name or number")
+        title = (
+            say("Change class, name or number") if office.offers("classes") else say("Change name or number")
+        )
         return pupil_page("name.html", pupil, title=title, classes=classes)
     if to_class not in ("", pupil.class_name) and not office.offers("move", pupil):
         return NOT_OFFERED
@@ -246,7 +252,7 @@ def rename(office: Office, request: PageRequest, pupil: Pupil) -> Job:
     if (changed := replace(current.with_second_number(number), name=name)) != current:
         session.store_names(changed)
     if to_class not in ("", pupil.class_name):
-        advice = say("The family's slip still shows the old name. Make a new slip on the child's page.")
+        advice = say("The family's slip still shows the old name. Make a new slip on the portfolio page.")
         shown = signing_texts(pupil, say("Move to another class"))._replace(done=advice if needs_slip else "")
         level = level_of_class(session.register.pupils.values(), to_class) or pupil.level  # a mixed class
         return _propose_move(

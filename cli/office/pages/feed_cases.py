@@ -48,14 +48,14 @@ _GROUPS: Mapping[CaseReason, tuple[str, str]] = {
     "doubt": (Sentence("To be checked before signing"), Sentence("Sign the ticked rows")),
     "pupil": (
         Sentence(
-            "Unknown children: enrol the child or correct the name, and the next import from the journal "
-            "will include these rows"
+            "Unknown people: enrol the person or correct the name, and the next import from the journal will "
+            "include these rows"
         ),
         "",
     ),
     "unclear": (
         Sentence(
-            "Unrecognised values: correct them in the electronic journal, or add them to the school's "
+            "Unrecognised values: correct them in the electronic journal, or add them to the organisation's "
             "subjects and marks"
         ),
         "",
@@ -107,7 +107,7 @@ def _shown(view: WorkspaceView, source: str, case: FeedCase) -> ShownFeedCase | 
     return ShownFeedCase(
         name=case.name,
         source=source,
-        pupil=f"{pupil.name}, {pupil.class_name}" if pupil else "",
+        pupil=pupil.name_and_class if pupil else "",
         in_journal=in_journal,
         in_ledger=in_ledger,
         texts=[unpack(text) for text in case.texts],
@@ -163,6 +163,6 @@ def decide(office: Office, request: PageRequest) -> Job:
     names = request.text("listed").split() if which.startswith("all") else request.texts("case")
     if not names:
         raise Usage("tick at least one row")
-    session = yield say("The school's journal")
+    session = yield say("The electronic journal")
     decide_cases(session, names, "follow" if choice == "follow" else "leave")
     return GoTo("journal")

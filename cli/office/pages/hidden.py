@@ -66,7 +66,7 @@ def decide(office: Office, request: PageRequest) -> Job:
     choice = request.text("do")
     names = request.text("listed").split() if choice == "keep_all" else request.texts("case")
     if not names:
-        raise Usage("tick at least one child")
+        raise Usage("tick at least one person")
     if choice == "ask":
         view = office.view()
         wanted = set(names)

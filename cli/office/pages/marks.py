@@ -10,7 +10,7 @@ from cli.office.pages.classes import chosen_book, class_of_year_in
 from cli.office.pages.pupils import NOTHING, achievement_kinds, class_address, classes_of, of_class
 from cli.office.pages.signing import Row, SigningTexts, doubt_text, propose, refusal_text
 from cli.office.pages.subjects import ask_about_subject
-from cli.office.parts.fields import fields_of, filled, line_about, typed_in
+from cli.office.parts.fields import fields_of, filled, line_about, offered_choices, typed_in
 from cli.office.parts.scans import remember_scan
 from cli.office.web.answers import Answer, GoTo, Page, PageRequest, in_address, page
 from cli.office.web.errors import refuse
@@ -278,13 +278,14 @@ def _achievement_page(
     kind = request.text("kind")
     typed = typed_in(request)
     fields = fields_of(view.record_schema.kinds[kind], view.recent(kind), office.today, view.lists)
+    fields = offered_choices(fields, view.offers, kind)
     names = {field.name for field in fields}
     of_fields = [problem for _, problem in problems if problem.column in names]
     faults = _by_text(
         (pupil, refusal_text(problem)) for pupil, problem in problems if problem.column not in names
     )
     if typed and not ticked:
-        faults.append(say("Tick at least one child."))
+        faults.append(say("Tick at least one person."))
     return page(
         "achievement_form.html",
         title=spoken("title", kind),

@@ -53,9 +53,9 @@ def _pupils(view: WorkspaceView, pseudonyms: Iterable[bytes]) -> list[tuple[str,
     """Return the name and the page of each pupil. A pupil whom the class register lacks has no page."""
     pupils = [view.register.with_pupil(pseudonym) for pseudonym in pseudonyms]
     rows = (
-        (f"{pupil.name}, {pupil.class_name}", f"{path_of(pupil)}/paper")
+        (pupil.name_and_class, f"{path_of(pupil)}/paper")
         if pupil
-        else (say("A child whose name is not on this computer"), "")
+        else (say("A person whose name is not on this computer"), "")
         for pupil in pupils
     )
     return sorted(rows, key=lambda row: sort_key(row[0]))

@@ -49,7 +49,7 @@ def confirm_destroyed(office: Office, request: PageRequest) -> Job:
     report_destroyed(session, chosen)
     return GoTo(
         "shared",
-        Message(say("The family can now see that you have destroyed your notes on their child's records.")),
+        Message(say("The family can now see that you have destroyed your notes on their records.")),
     )
 
 

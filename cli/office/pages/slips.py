@@ -64,7 +64,8 @@ def make_for_class(office: Office, request: PageRequest, school_class: SchoolCla
     here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
     missing = without_slip(session.store, here, session.now().date())
     back = f"class/{request.text('class')}"
-    return _make_and_print(office, session, missing, title=say("Slips: {name}", school_class.name), back=back)
+    title = say("Slips: {name}", school_class.name) if school_class.name else say("Slips for families")
+    return _make_and_print(office, session, missing, title=title, back=back)
 
 
 @routes.form("pupils/{pupil}/slip", pupil_in, task="act_for_family")
@@ -135,7 +136,7 @@ def _make_and_print(
     if not made:
         text = say(
             "These families have already used a slip, so no new slips were made. To make another slip, open "
-            "the child's page."
+            "the person's page."
         )
         return GoTo(back, Message(text, "wait"))
     notes = [*stopped] + [
@@ -148,9 +149,10 @@ def _make_and_print(
         for slip in made
         if slip.entered.number
     ]
+    is_for_parents = holder == "guardian" and office.offers("classes")  # elsewhere most people are adults
     printing = PrintJob(
         title=title,
-        sheets=[slip_sheet(slip, office.today, holder=holder) for slip in made],
+        sheets=[slip_sheet(slip, office.today, is_for_parents=is_for_parents) for slip in made],
         back=back,
         slips=[slip.number for slip in made],
         notes=notes,
@@ -199,7 +201,9 @@ def mark_printed(office: Office, request: PageRequest, printing: PrintJob) -> Jo
     session = yield say("Marking the slips as printed")
     confirm_printed(session, printing.slips)
     office.forget(request.text("printing"))
-    return GoTo(printing.back, Message(say("Fold each slip, and give it only to the child's family.")))
+    return GoTo(
+        printing.back, Message(say("Fold each slip, and give it only to the family whose name is on it."))
+    )
 
 
 # Requests that need a second member of staff

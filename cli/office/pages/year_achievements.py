@@ -11,6 +11,8 @@ from pledger.workspace.model.gradebook import year_before
 from pledger.workspace.reports.achievements import count_achievements
 
 routes = Routes()
+EARLIEST_YEAR = 1999
+"""Dates begin in 2000. Without years of study, nothing else says how old an achievement may be."""
 
 
 @routes.get("achievements")
@@ -24,7 +26,7 @@ def show_year(office: Office, request: PageRequest) -> Answer:
     starts = (
         int(starts_in(first.year)) - max(first.level - 1, 0) for first in enrolments if first and first.day
     )
-    first_year = min(starts, default=office.today.year)
+    first_year = min(starts, default=office.today.year) if office.offers("classes") else EARLIEST_YEAR
     years = [office.school_year, year_before(office.school_year)]
     while int(starts_in(years[-1])) > first_year:
         years.append(year_before(years[-1]))

@@ -18,7 +18,7 @@ from pledger.workspace.sync.school_name import REGISTRATION
 from pledger.workspace.sync.session import Session
 
 FOR_PARENTS = Sentence("For the parents")
-FOR_PUPIL = Sentence("For the pupil in person")
+FOR_PUPIL = Sentence("For you in person")
 LETTER = (
     Sentence("Your child's marks and awards: see for yourself"),
     Sentence(
@@ -34,11 +34,15 @@ LETTER = (
     ),
 )
 LETTER_TO_PUPIL = (
-    Sentence("Your marks and awards: see for yourself"),
-    *LETTER[1:5],
+    Sentence("Your results and awards: see for yourself"),
     Sentence(
-        "Using this slip is optional, and makes no difference to how you are treated at school. No phone? "
-        "Ask at the office."
+        "We keep records about you, such as results and awards. With this slip you can see them on your "
+        "phone, and find out who has looked at them."
+    ),
+    *LETTER[2:5],
+    Sentence(
+        "Using this slip is optional, and makes no difference to how you are treated. No phone? Ask at the "
+        "office."
     ),
 )
 CODE = (
@@ -49,23 +53,23 @@ SECRET = Sentence("Never tell anyone these 16 digits")
 CAREFUL = (
     Sentence("Nobody has the right to ask for your 16 digits"),
     Sentence(
-        "That includes our staff, teachers and anyone who phones you. Do not photograph this slip. If the "
-        "page says that somebody else has opened the slip, call us at once."
+        "That includes our staff and anyone who phones you. Do not photograph this slip. If the page says "
+        "that somebody else has opened the slip, call us at once."
     ),
 )
 
 HEADING = Sentence("Confirmation of your written request")
 TO_KEEP = Sentence(
     "Keep this page. To withdraw your request, sign a form at our office, or use your slip if you have one. "
-    "Your request makes no difference to how your child is treated."
+    "Your request makes no difference to how anybody is treated."
 )
 IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
-THE_SCHOOL = Sentence("the school")
+THE_SCHOOL = Sentence("the organisation")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
 
 DISPUTES = (
-    Sentence("What I want done with my child's records (tick one)"),
-    Sentence("Do not show them to anyone outside the school."),
+    Sentence("What I want done with the records (tick one)"),
+    Sentence("Do not show them to anyone outside the organisation."),
     Sentence("Erase records that are not required by law. Which kinds, and for which years:"),
     Sentence(
         "Share records with another agency. Which records, with whom, for what purpose, and until when:"
@@ -81,7 +85,7 @@ SIGNED = (
 KNOW = (
     Sentence("You do not have to sign this form. If you do not, nothing changes"),
     Sentence(
-        "Use a separate form for each child and each request. A signed form is valid for 30 days. You will "
+        "Use a separate form for each person and each request. A signed form is valid for 30 days. You will "
         "get a printed confirmation of what was recorded."
     ),
 )
@@ -99,7 +103,7 @@ class PrintedSheet:
     slip: Slip | None = None
 
 
-def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedSheet:
+def slip_sheet(slip: Slip, today: date, *, is_for_parents: bool) -> PrintedSheet:
     """Build the printed page with the secret code by which a family opens a child's records.
 
     The upper half is a letter. The lower half has the code and the boxes for digits, and the family keeps
@@ -107,7 +111,7 @@ def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedS
     """
     last_day = f"31.08.{ends_in(school_year(today))}"
     code = (CODE[0], Sentence(CODE[1], last_day))
-    letter = ((FOR_PARENTS,), LETTER) if holder == "guardian" else ((FOR_PUPIL,), LETTER_TO_PUPIL)
+    letter = ((FOR_PARENTS,), LETTER) if is_for_parents else ((FOR_PUPIL,), LETTER_TO_PUPIL)
     parts = [("", texts) for texts in (*letter, code, (SECRET,), CAREFUL)]
     return PrintedSheet(pupil=slip.pupil, number=slip.number, parts=parts, slip=slip)
 

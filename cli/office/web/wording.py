@@ -15,24 +15,22 @@ _KINDERGARTEN = {
     "Classes": Sentence("Groups"),
     "Class": Sentence("Group"),
     "Class {name}": Sentence("Group {name}"),
-    "Back to the classes": Sentence("Back to the groups"),
     "Pupil": Sentence("Child"),
     "Pupils": Sentence("Children"),
     "Pupil number": Sentence("Child's number"),
     "Find a pupil": Sentence("Find a child"),
     "Add a pupil": Sentence("Add a child"),
     "School": Sentence("Kindergarten"),
-    "Leaves the school": Sentence("Leaves the kindergarten"),
+    "Leaves the organisation": Sentence("Leaves the kindergarten"),
     "Attendance in a term": Sentence("Attendance"),
     "School award": Sentence("Kindergarten award"),
     "Year of study": Sentence("Year of study (0 is pre-school)"),
     "{name} (year of study {level})": Sentence("{name} (pre-school)"),
-    "A class list": Sentence("A list of groups"),
     "First day in the class": Sentence("First day in the group"),
     "Enter the class and the first day, and choose where the child comes from.": Sentence(
         "Enter the group and the first day, and choose where the child comes from."
     ),
-    "from another school": Sentence("from another kindergarten"),
+    "from another organisation": Sentence("from another kindergarten"),
     "is starting school for the first time": Sentence("is starting kindergarten for the first time"),
     "Change class, name or number": Sentence("Change group, name or number"),
     "Move to another class": Sentence("Move to another group"),
@@ -64,24 +62,9 @@ _KINDERGARTEN = {
     "{count} pupil is enrolled.": Sentence(
         "{count} child is enrolled.", plural="{count} children are enrolled."
     ),
-    "Next, print the families' slips from the Classes page.": Sentence(
-        "Next, print the families' slips from the Groups page."
-    ),
-    "Import a class list": Sentence("Import a list of groups"),
-    "Start by importing a class list.": Sentence("Start by importing a list of groups."),
-    "Nobody is enrolled yet. Import the class lists first.": Sentence("Start by importing a list of groups."),
     "First day in class in this school year": Sentence("First day in the group in this school year"),
-    "How the pupils came into this class": Sentence("How the children came into this group"),
     "By class": Sentence("By group"),
     "pupil number": Sentence("child's number"),
-    "Records from another school": Sentence("Records from another organisation"),
-    "The school's journal": Sentence("The electronic journal"),
-    "Do not show them to anyone outside the school.": Sentence(
-        "Do not show them to anyone outside the kindergarten."
-    ),
-    "do not show the records to anyone outside the school": Sentence(
-        "do not show the records to anyone outside the kindergarten"
-    ),
 }
 WORDING: Mapping[Sort, Mapping[str, Sentence]] = {
     "school": {},

@@ -374,7 +374,7 @@ class Admission:
             if all(other is None or other.pseudonym == record.pseudonym for other in others):
                 continue
             if alias.startswith(_FORM):
-                text = Sentence("this form is recorded for another pupil: each child needs a separate form")
+                text = Sentence("this form is recorded for another pupil: each person needs a separate form")
                 return [violation("record.request", text, record=record.hash)]
             return [violation("record.family_key", "this key belongs to another family", record=record.hash)]
         return _NONE
@@ -585,8 +585,8 @@ def lost_rights(scopes: Scopes, author: Author) -> list[Violation]:
 def rights_are_lost(key: bytes) -> Violation:
     """Return the violation that tells a member of staff how to get lost rights back."""
     text = Sentence(
-        "the node has lost your rights. Tell the registrar your school and role, and ask to have key {key} "
-        "granted again",
+        "the node has lost your rights. Tell the registrar your organisation and role, and ask to have key "
+        "{key} granted again",
         key.hex(),
     )
     return violation(LOST_RIGHTS, text)

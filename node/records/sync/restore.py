@@ -317,9 +317,11 @@ class CatchingUp:
         admission = self.access.admission()
         mark = mark_of(unit)
         if not any(may_confirm(scope, mark) for scope in admission.scopes_of(author)):
-            raise _refused(Sentence("only staff of the school can see and confirm its slips"))
+            raise _refused(Sentence("only staff of the organisation can see and confirm its slips"))
         if not self.access.losses.is_waiting(mark):
-            raise _refused(Sentence("this school's slips are working again, so there is nothing to confirm"))
+            raise _refused(
+                Sentence("this organisation's slips are working again, so there is nothing to confirm")
+            )
         alias = SLIPS_ALIAS + mark.hex()
         keys = dict[bytes, list[Record]]()
         for record in self.access.all_found_by(alias):

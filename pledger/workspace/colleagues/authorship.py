@@ -51,7 +51,7 @@ def check_entry(session: Session, stored: OutboxEntry) -> Leaf:
         raise VerificationError("the records in an entry from a colleague do not match the agency's log")
     unit = workspace.settings.unit
     if not all(is_kept_by(record.pseudonym, unit) or record.issuer == unit for record in stored.records):
-        raise VerificationError("a colleague's entry is from another school")
+        raise VerificationError("a colleague's entry is from another organisation")
     return leaf
 
 

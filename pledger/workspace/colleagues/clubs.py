@@ -46,8 +46,8 @@ def add_school_file(session: Session, data: bytes, code: str) -> ColleagueFileSu
     writer = writer_of(data)
     if sender_code(writer) != code:
         raise VerificationError(
-            "This file was not made by the person with the check code {code}. Ask the school to read its "
-            "code out again.",
+            "This file was not made by the person with the check code {code}. Ask the organisation to read "
+            "its code out again.",
             code,
         )
     return add_file(session, data, writer)

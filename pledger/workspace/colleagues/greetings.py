@@ -235,7 +235,7 @@ def read_greetings(session: Session, folder: Path, own: OwnCode, staff: Collecti
     [greeter] = greeters
     if greeter not in staff:
         if staff:
-            problem = Sentence("the key that has used your check code has no rights at your school")
+            problem = Sentence("the key that has used your check code has no rights at your organisation")
             _report_refused(session, _path(folder, own.code, greeter, _GREETING), problem)
         return own
     answer = seal_signed(Sealed.GREETING_ANSWER, own.proof, session.signer, greeter)

@@ -155,7 +155,7 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
     """
     if len(records) > LINK_RECORDS_MAX:
         raise Usage(
-            "{name}: you chose {size} records, but a certificate holds at most {most}. Tick only some school "
+            "{name}: you chose {size} records, but a certificate holds at most {most}. Tick only some "
             "years instead of everything, and make another certificate for the rest.",
             name=pupil.name,
             size=len(records),

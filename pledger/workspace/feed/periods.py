@@ -22,7 +22,7 @@ from pledger.workspace.sync.session import Session
 NEW_PERIOD = Sentence(
     "The period is new. Check that the journal does not still have the previous period's data."
 )
-PAST_YEAR = Sentence("This school year is over. Check that the journal's data is not the new year's.")
+PAST_YEAR = Sentence("This year is over. Check that the journal's data is not the new year's.")
 
 _APPROVED = SealedTable("feed_periods", str, tuple[str, ...])
 """Name of a source to the school years, terms and dates that it may sign without a person."""

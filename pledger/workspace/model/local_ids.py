@@ -31,7 +31,7 @@ def is_id_in_class(local_id: str, class_name: str) -> bool:
 
 def _class_prefix(class_name: str) -> str:
     stem = re.sub(r"^\W+", "", class_name)  # every id with # in front would be a fault
-    return f"{stem[:CLASS_CHARS_MAX]}-"
+    return stem and f"{stem[:CLASS_CHARS_MAX]}-"
 
 
 def as_former(line: Pupil, successor: Pupil) -> Pupil:

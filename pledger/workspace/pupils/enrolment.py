@@ -6,7 +6,8 @@ child has the same name as a known pupil, both may be one child. In the last two
 decide, so the child is enrolled only after a confirmation.
 
 The first day and the way of entry are signed as the row has them. A row that lacks them has a problem. So has
-a day before this school year, because the record would put today's class into an earlier year.
+a day before this school year, because the record would put today's class into an earlier year. In a ledger
+without classes a row needs only its day, which may be in any year.
 """
 
 from __future__ import annotations
@@ -23,11 +24,20 @@ from typing import Literal, TypeAlias
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
-from ledger.schema.record_types import school_year
+from ledger.schema.record_types import has_classes, school_year
 from ledger.sentence import Sentence
 from pledger.base.labels import Label
 from pledger.drafts.names import is_named, level_in, loose, usual_spelling
-from pledger.drafts.rows import LOCAL_ID, SECOND_NUMBER, Draft, Row, SimilarIds, WriterContext, draft_row
+from pledger.drafts.rows import (
+    CLASS_FIELDS,
+    LOCAL_ID,
+    SECOND_NUMBER,
+    Draft,
+    Row,
+    SimilarIds,
+    WriterContext,
+    draft_row,
+)
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import family_languages, say
 from pledger.workspace.model.local_ids import id_in_class
@@ -49,6 +59,7 @@ from pledger.workspace.store.register import PupilNames
 from pledger.workspace.sync.session import Session
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
+NO_CLASSES = Sentence("this ledger has no classes and no years of study")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -206,6 +217,7 @@ def _drafts(
         if child.state == "wrong":
             problems.append(child.row.problem("name", child.text, "pupil.invalid"))
     year = school_year(session.now().astimezone().date())
+    any_year = any_year or not has_classes(kinds)
     for child in chosen:
         notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields}, faults={})
         names = (LOCAL_ID, *kinds["enrolment"].fields)
@@ -247,6 +259,7 @@ class _ChildFinder:
         """
         register = session.register
         self._unit = session.workspace.settings.unit
+        self._has_classes = has_classes(session.record_schema.kinds)
         self._said = said
         self._again = again
         self._by_number = by_number(register.pupils.values())
@@ -276,8 +289,8 @@ class _ChildFinder:
             known = self._find_in_class(name, row.cells["class"], has_number=bool(number))
         if known is not None and not is_named(known.name, name):
             text = say(
-                "in the class register, number {local_id} belongs to {name}: a different child needs a "
-                "different number",
+                "in the register, number {local_id} belongs to {name}: a different person needs a different "
+                "number",
                 local_id=number,
                 name=known.name,
             )
@@ -291,6 +304,10 @@ class _ChildFinder:
     def _with_class(self, row: Row) -> Row:
         """Return the row with level and stage of the class."""
         cells = row.cells
+        if not self._has_classes:
+            given = next(filter(cells.get, CLASS_FIELDS), "")
+            faults: dict[str, str] = {given: NO_CLASSES} if given else {}
+            return row._replace(cells={"class": "", **cells}, faults={**faults, **row.faults})
         class_name, number = class_in_row(cells)
         faults = {"class": fault} if (fault := class_fault(class_name, number)) else {}
         follows = {
@@ -337,8 +354,8 @@ class _ChildFinder:
             return replace(
                 child,
                 text=say(
-                    "another pupil in the class has the same name: to tell them apart, type the second "
-                    "number (such as a national pupil number) on the pupil's page"
+                    "another pupil has the same name: to tell them apart, type the second number (such as a "
+                    "national pupil number) on the pupil's page"
                 ),
             )
         self._by_number[number] = pupil
@@ -403,14 +420,12 @@ class _ChildFinder:
                 is_chosen=self._said.get(row.address, self._said.get("", True)),
             )
         namesake = namesakes[0]
-        where = (
-            say("left: {left}", namesake.left)
-            if namesake.left
-            else namesake.class_name or say("in this list")
-        )
+        where = namesake.class_name or say("enrolled") if namesake.is_enrolled else say("in this list")
+        if namesake.left:
+            where = say("left: {left}", namesake.left)
         text = say(
             "there is already a pupil called {name}, with the number {other} ({where}). Is this a different "
-            "child?",
+            "person?",
             name=namesake.name,
             other=namesake.local_id,
             where=where,
@@ -469,7 +484,7 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
     both.
     """
     if pupil == other:
-        raise Usage("{local_id} was given twice: give the child's two different local ids", pupil.local_id)
+        raise Usage("{local_id} was given twice: give the person's two different local ids", pupil.local_id)
     if pupil.alias_of:
         raise Usage(
             "{local_id} is already marked as a duplicate of {other}: give {other} as the first local id",

@@ -267,8 +267,8 @@ class _RowMatcher:
             return Sentence("this pupil is in the list twice: keep one row for each pupil")
         if local_id in self._by_number and name and not is_named(pupils[0].name, name):
             return Sentence(
-                "in the class register, number {local_id} belongs to {name}: a different child needs a "
-                "different number",
+                "in the register, number {local_id} belongs to {name}: a different person needs a different "
+                "number",
                 local_id=local_id,
                 name=pupils[0].name,
             )

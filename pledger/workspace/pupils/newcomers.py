@@ -48,7 +48,9 @@ EntryType: TypeAlias = Literal["new", "transfer", "re_entry", "next_year", "othe
 
 @dataclass(frozen=True, slots=True)
 class Newcomer:
-    """A child to enrol. ``since`` and ``how`` are signed, so they have no defaults.
+    """A child to enrol. ``since`` and ``how`` are signed, so they are never guessed.
+
+    In a ledger without classes, leave out ``class_name`` and ``class_level``; ``how`` is optional there.
 
     Example::
 
@@ -58,11 +60,11 @@ class Newcomer:
     pupil: str
     """The school's own id of the pupil. It stays in the workspace, like the name and the class."""
     name: str = field(repr=False)
-    class_name: str
+    class_name: str = ""
     """The name of the class, such as ``10A`` or "Sunflowers". Only its year of study is recorded."""
     since: datetime.date = field(kw_only=True)
     """The first day in this class, and not at the school: certificates show the class for that day's year."""
-    how: EntryType = field(kw_only=True)
+    how: EntryType | None = field(default=None, kw_only=True)
     class_level: int | None = field(default=None, kw_only=True)
     """The year of study; 0 for pre-school. By default it is the year of the pupils in this class. For a new
     class it is the year that the name states, as ``10A`` and ``Year 7 Oak`` do, and ``Room 3`` does not."""
@@ -118,13 +120,16 @@ def _values_of(newcomer: Newcomer, usual_level: Callable[[str], str]) -> dict[st
     since = newcomer.since
     level = newcomer.class_level
     level_text = usual_level(str(newcomer.class_name)) if level is None else str(level)
-    optional = {"class_level": level_text, SECOND_NUMBER: newcomer.second_number}
+    optional = {
+        "class": newcomer.class_name,
+        "class_level": level_text,
+        "entry_type": newcomer.how or "",
+        SECOND_NUMBER: newcomer.second_number,
+    }
     return {
         LOCAL_ID: newcomer.pupil,
         "name": newcomer.name,
-        "class": newcomer.class_name,
         "date": since.isoformat() if isinstance(since, datetime.date) else since,
-        "entry_type": newcomer.how,
     } | {name: value for name, value in optional.items() if value != ""}
 
 

@@ -140,11 +140,15 @@ def invited_unit(invitation: Invitation, typed: str, *, is_issuer: bool) -> tupl
     """
     if not invitation.unit:
         if not typed:
-            raise Usage("This invitation does not name your school. Ask the registrar for the school's code.")
+            raise Usage(
+                "This invitation does not name your organisation. Ask the registrar for the organisation's "
+                "code."
+            )
         return check_unit(typed), is_issuer
     if typed and (typed, is_issuer) != (invitation.unit, invitation.is_issuer):
         raise Usage(
-            "This invitation is for {unit}. Leave out the school's code, or ask for another invitation.",
+            "This invitation is for {unit}. Leave out the organisation's code, or ask for another "
+            "invitation.",
             check_unit(invitation.unit),
         )
     return check_unit(invitation.unit), invitation.is_issuer

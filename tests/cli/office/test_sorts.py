@@ -113,7 +113,7 @@ def test_a_club_is_given_one_pupil_and_learns_of_no_classmate(clerk: Clerk) -> N
         code = ask_for_rights(session.workspace, lambda: session.signer, session.now().date())
     with unlocked_office(clerk.home) as office:
         open_pupil(office, TIHON)
-        office.follow("Give the child's name to a club")
+        office.follow("Give the name to a club")
         office.press("Save the file", club="1234")
         assert 'role="alert"' in office.html and not office.saved
         office.press("Save the file", club=code)
@@ -193,7 +193,7 @@ def test_a_kindergarten_imports_groups_without_years_of_study(
             assert ("Year of study, as a number" in office.page.labels) == is_asked
             fill_in(office, CLASS | {"column:1!B": "class"} | ({"class_level": "0"} if is_asked else {}))
             office.press("answer", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
-            assert "from the Groups page" in office.press("sign")
+            assert "child is enrolled" in office.press("sign")
         choose(office, "class.csv", "ФИО;Группа\nНебывалов Тихон;1А".encode())
         assert "“1А”: Year of study" in office.text
     assert [pupil.level for pupil in computer.register().pupils.values()] == ["0", "0"]

@@ -37,7 +37,7 @@ MEANINGS = {
     "--role": "role in the record schema",
     "--root-key": "root key|sign the card with this key",
     "--rotate": "keys? to replace",
-    "--school": "school",
+    "--school": "organisation",
     "--shown-on": "day .*notice",
     "--since": "first day|day since",
     "--telephone": "telephone",

@@ -53,7 +53,7 @@ def test_nothing_in_the_script_is_markup_to_the_browser(path: str) -> None:
 
 def test_the_page_loads_nothing_and_names_nobody(path: str) -> None:
     page = page_at(path).decode()
-    assert set(re.findall(r"https?://([\w.-]+)", page)) <= {"school.example", "www.w3.org"}
+    assert set(re.findall(r"https?://([\w.-]+)", page)) <= {"records.example", "www.w3.org"}
     assert set(re.findall(r'(?:src|href)="([^":]*:)', page)) == {"data:"}
     assert "@" not in re.sub(r"(?s)<(style|script)>.*?</\1>", "", page)  # every part is filled in
 

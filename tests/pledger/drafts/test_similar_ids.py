@@ -14,13 +14,13 @@ from pledger.sheets.reader import read_sheets
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (
-    "this pupil number looks like {meant} in the class register or this list: spell it the same way, or use "
-    "a different number if it is a different child"
+    "this pupil number looks like {meant} in the register or this list: spell it the same way, or use a "
+    "different number if it is a different person"
 )
 ZEROS = (
-    "this pupil number differs from {meant} in the class register or this list by leading zeros, which "
+    "this pupil number differs from {meant} in the register or this list by leading zeros, which "
     "spreadsheets drop: format the column as text and type {meant}, or use a different number if it is a "
-    "different child"
+    "different person"
 )
 BESIDE = "the spreadsheet has added characters to {plain}: format the column as text and type {plain}"
 DATE = (

@@ -83,7 +83,7 @@ def test_an_unclear_name_is_refused_with_the_local_ids(clerk: Clerk) -> None:
     for part in ("Елисей", "Придумов Е", "Придумов Елис", "7б"):
         assert "not a full name or a local id; it matches 7b-01" in refusal(part)
     leave(clerk, "7a-02", "2026-10-01")
-    assert "has left the school, so use the local id: 7a-02" in refusal("Небывалов Тихон")
+    assert "has left the organisation, so use the local id: 7a-02" in refusal("Небывалов Тихон")
     rename(clerk, "7a-01", "Небывалов Тихон")
     assert "7a-01 (Небывалов Тихон, 7а), 7a-02" in refusal("Небывалов Тихон")
     assert not live_records(clerk, "contest_award")

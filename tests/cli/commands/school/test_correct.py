@@ -270,7 +270,7 @@ def test_a_record_moves_neither_to_its_own_child_nor_to_a_stranger_nor_onto_a_ma
     for local_id, says in (
         ("7a-01", "about this pupil already"),
         ("7b-01", "about this pupil already"),
-        ("7a-99", "not in the class register"),
+        ("7a-99", "not in the register"),
     ):
         with pytest.raises(Usage, match=says):
             refile(clerk, name, local_id)

@@ -212,7 +212,7 @@ def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Node
     assert (
         "not an entry: specify its entry" in clerk.type("outbox", "discard", record, "--yes", code=2).stderr
     )
-    assert "class register were undone" in clerk.type("outbox", "discard", name, "--yes").stdout
+    assert "register were undone" in clerk.type("outbox", "discard", name, "--yes").stdout
     assert clerk.entries() == [] and clerk.register().pupils == {}
     go_online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 6

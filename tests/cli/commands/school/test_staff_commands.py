@@ -318,7 +318,7 @@ def test_a_record_typed_wrongly_is_refused_before_it_is_signed(enrolled: Compute
     typed = ["school_year=2026/2027", "term=q1", "subject_title=Алгебра", "scale=ru5", "result_type=term"]
     for words, says in (
         (["subject_result", "--pupil", "7a-01", "value=6"], "one of 2, 3, 4, 5"),
-        (["subject_result", "--pupil", "7a-99", "value=5"], "not in the class register"),
+        (["subject_result", "--pupil", "7a-99", "value=5"], "not in the register"),
         (["subject_result", "--pupil", "7a-01", "rating=5"], "not a field"),
     ):
         assert says in enrolled.type("append", *words, *typed, "--offline", code=4).stderr

@@ -28,7 +28,7 @@ def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeC
     assert "Class 7а" in text and "First day in the class 1 Dec 2026" in text
     assert ZLATA not in names(computer)
     text = office.press("Sign")
-    assert "The child is enrolled. Now make the family's slip" in text
+    assert "The enrolment is complete. Now make the family's slip" in text
     [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
     assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
     kinds = {record.kind for record in computer.entries()[-1].records}
@@ -43,7 +43,7 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     """A second portfolio of the same child would stay for good."""
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
-    assert "Yes, this is a different child" in text
+    assert "Yes, this is a different person" in text
     assert "Сказкина Алёна" not in names(computer)
     office.press("Check it", is_another="1")
     assert "Recorded." in office.press("Sign")
@@ -175,7 +175,7 @@ def test_a_free_name_survives_a_correction(computer: Computer, office: OfficeCli
 
 def test_a_wrong_leaving_is_taken_back_unless_the_pupil_was_enrolled_again(clerk: Clerk) -> None:
     def leave() -> None:
-        office.follow("Leaves the school")
+        office.follow("Leaves the organisation")
         fill_in(office, {"exit_type": "transferred", "date": "2026-10-10"})
         office.press("Sign")
 

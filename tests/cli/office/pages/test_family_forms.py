@@ -152,7 +152,7 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
         office.follow("Confirm a request")
         text = office.press("Show it", waiting=waiting)
     assert f"request was made with slip {number_of(slip_key(lost.seed).public_key)}" in text
-    assert "Do not show the records to anybody outside the school." in text
+    assert "Do not show the records to anybody outside the organisation." in text
     assert "all links, certificates and access numbers are disabled" in text
 
 
@@ -204,7 +204,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         assert "номер доступа сотрудникам ведомства «sport»" in office.press("Sign")
         open_alena(office, "A form the family signed")
         text = office.press("Show what the family asked for")
-        assert "shown to nobody outside the school" in text and "on paper" in text
+        assert "shown to nobody outside the organisation" in text and "on paper" in text
         office.press("The family withdraws this request")
         office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
         assert "Пока не действует" in office.press("Sign")

@@ -26,7 +26,7 @@ def test_a_person_keeps_or_destroys_each_case(clerk: Clerk, pupils: int) -> None
     with lying_node(*(record.hash for record in clerk.records() if record.kind == "subject_result")):
         clerk.type("outbox", "send")
     with unlocked_office(clerk.home) as office:
-        assert f"Children affected: {pupils}." in office.get("classes")
+        assert f"People affected: {pupils}." in office.get("classes")
         listed = office.follow("Hidden records")
         assert listed.count("O'Brien") == pupils and "Алгебра" not in listed
         assert "tick at least one" in office.press("Destroy the ticked records")

@@ -21,7 +21,7 @@ from tests.support.office_pages import open_class
 
 pytestmark = pytest.mark.slow
 sizes = pytest.mark.parametrize("size", [35, 1000])
-ENROL = "The families have the notice: enrol the children"
+ENROL = "The families have the notice: enrol everybody"
 
 
 def names(size: int) -> list[str]:
@@ -134,7 +134,7 @@ def test_a_correction_changes_the_cell_of_its_own_sheet(computer: Computer, offi
 @sizes
 def test_all_unknown_names_are_shown_and_counted(office: OfficeClient, size: int) -> None:
     text = read(office, "".join(f"{name};5\n" for name in ["Сказкина Алёна", *names(size)]))
-    assert f"{size} names do not match any enrolled child" in text
+    assert f"{size} names do not match any enrolled person" in text
     assert all(name in text for name in names(size))
 
 

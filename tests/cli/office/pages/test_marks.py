@@ -100,7 +100,7 @@ def test_a_team_from_two_classes_gets_one_achievement(clerk: Clerk, office: Offi
     award = {"title": "Кубок города", "result": "1 место", "date": "2026-10-12"}
     open_class(office)
     office.press("Next", kind="sport_award")
-    assert "Tick at least one child." in fill_in(office, award)
+    assert "Tick at least one person." in fill_in(office, award)
     for name in (ALENA, ELISEY):
         office.fill(name)
     office.press("Check it")

@@ -75,7 +75,7 @@ def results(school: Computer) -> list[tuple[str, str]]:
 def test_the_page_s_suggestions_leave_out_the_absentee_and_the_namesake(
     school: Computer, office: OfficeClient
 ) -> None:
-    assert "“СОШ № 17” → your school" in choose(office, "protocol.csv", PROTOCOL.encode())
+    assert "“СОШ № 17” → your organisation" in choose(office, "protocol.csv", PROTOCOL.encode())
     assert "row 3: неявка: left out" in fill_in(office, FORM)
     office.press("Sign 1 record")
     assert results(school) == [("p1", "Победитель")]
@@ -91,7 +91,7 @@ def test_the_dialogue_s_suggestions_do_the_same(school: Computer) -> None:
 def test_nothing_is_signed_past_unread_columns(school: Computer, office: OfficeClient) -> None:
     choose(office, "protocol.csv", UNKNOWN.encode())
     fill_in(office, FORM)
-    for question, column in (("has the result", "C"), ("has the child's school", "B")):
+    for question, column in (("has the result", "C"), ("has the person's organisation", "B")):
         assert 'value="sign"' not in office.html
         answer(office, {question: column})
     office.press(UPDATE, school=["Семнадцатая", "17-я"])

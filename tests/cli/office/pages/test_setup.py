@@ -51,7 +51,7 @@ def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
     assert code in office.press("Do I have rights now?")
     registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
     at_rest(nodes)
-    assert "Start by importing a class list" in office.press("Do I have rights now?")
+    assert "Start by importing a list of people" in office.press("Do I have rights now?")
     assert "We used the model notice" in office.get("add")
 
 
@@ -78,12 +78,12 @@ def test_no_key_is_made_by_what_is_wrong(
         ({"invitation": agency.invitation[:-3]}, "incomplete or mistyped"),
         ({"again": "another horse"}, "do not match"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
-        ({"unit": ""}, "does not name your school"),
+        ({"unit": ""}, "does not name your organisation"),
         (
             {"invitation": str(replace(parse_invitation(agency.invitation), unit="school-9"))},
             "is for school-9",
         ),
-        ({"unit": "our school!"}, "must be the code of a school"),
+        ({"unit": "our school!"}, "must be the code of an organisation"),
     ):
         assert told in office.press("Make the key", **paper(agency, **typed))
         assert agency.url in office.html

@@ -24,7 +24,7 @@ KINDS = ("subject_result", "attendance_summary", "contest_award")
 
 def show(office: OfficeClient, number: str) -> str:
     office.get("settings")
-    office.follow("Records from another school")
+    office.follow("Records from another organisation")
     return office.press("Show the records", digits=number, agency="district")
 
 

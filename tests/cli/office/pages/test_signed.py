@@ -208,7 +208,7 @@ def test_a_whole_list_is_taken_back_with_its_corrections(marks: Clerk, office: O
     open_list(office, "clerk-marks.csv")
     text = office.follow("Withdraw the list")
     assert (
-        "These records of 2 children will be withdrawn: Алгебра (2)" in text
+        "These records of 2 people will be withdrawn: Алгебра (2)" in text
         and "1 record has been corrected since" in text
     )
     assert terms(marks) == [("q1", "3"), ("q1", "5")], "one press changes nothing"

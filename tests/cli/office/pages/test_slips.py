@@ -30,7 +30,7 @@ def test_slips_are_printed_once_and_forgotten(computer: Computer, office: Office
     page = office.url
     seeds = [re.sub(r"\D", "", digits) for digits in re.findall(r'class="groups">([\d <br>]+)<', office.html)]
     assert (len(seeds), office.html.count("<img")) == (3, 3)
-    assert "give it only to the child's family" in office.press("Yes")
+    assert "give it only to the family" in office.press("Yes")
     assert missing(office) == 0
     assert "<img" not in (office._go("GET", page), office.html)[1]
     kept = b"".join(path.read_bytes() for path in computer.home.rglob("*") if path.is_file())
@@ -44,7 +44,7 @@ def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     office.lock()
     office.press("Yes")
     office.press("Open", passphrase=PASSPHRASE)
-    assert "give it only to the child's family" in office.press("Yes")
+    assert "give it only to the family" in office.press("Yes")
     assert missing(office) == 0
 
 

@@ -124,8 +124,8 @@ def test_a_search_ignores_accents(typed: str, name: str) -> None:
 
 def test_the_first_page_says_what_the_program_is(new_computer: Computer) -> None:
     with unlocked_office(new_computer.home) as office:
-        assert "This program keeps your pupils' marks" in office.get("classes")
-        assert "The file, as your school's program saved it" in office.follow("Import a class list")
+        assert "This program keeps people's results" in office.get("classes")
+        assert "The file, as your program saved it" in office.follow("Import a list to enrol")
 
 
 @pytest.mark.slow

@@ -66,7 +66,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
         registration.read.return_value = Organisation(title=text)
         wish = wish_sheet(session_with(), pupil, [describe_request(erasure(text), {})], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
-    return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]
+    return [wish, blank_form(pupil), slip_sheet(slip, TODAY, is_for_parents=True)]
 
 
 def drawn(text: str) -> str:

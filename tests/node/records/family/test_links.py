@@ -315,7 +315,7 @@ def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> 
 def test_no_clerk_of_another_school_gives_a_certificate(office: OfficeStaff, school: School) -> None:
     asked = terms(os.urandom(16)) | {"pseudonym": ANNA[0].pseudonym, "who": bytes(32)}
     for who in (office.elsewhere, office.deputy):
-        assert "only a clerk of the pupil's school can enter a family's form" in str(
+        assert "only a clerk of the pupil's organisation can enter a family's form" in str(
             who.ask("certificate", **asked)
         )
     asked |= terms(os.urandom(16), BORIS[2])

@@ -335,8 +335,8 @@ def test_nobody_elsewhere_enters_or_confirms(office: OfficeStaff) -> None:
     assert isinstance(asked, dict)
     refused = office.elsewhere.ask("confirm", request=asked["waits"])
     assert refused == office.elsewhere.form(NO) == office.elsewhere.form(NO, pseudonym=b"nobody's number.")
-    assert "clerk of the pupil's school" in str(refused)
-    assert "clerk of the pupil's school" in str(office.deputy.form(NO))
+    assert "clerk of the pupil's organisation" in str(refused)
+    assert "clerk of the pupil's organisation" in str(office.deputy.form(NO))
     assert isinstance(office.both(asked), dict)
 
 
@@ -522,10 +522,10 @@ def test_a_grant_with_the_role_of_a_family_makes_no_member_of_staff(
     outsider = Staff(school.agency, school.node, "outsider")
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
-    assert "clerk of the pupil's school" in str(outsider.ask("confirm", request=asked["waits"]))
+    assert "clerk of the pupil's organisation" in str(outsider.ask("confirm", request=asked["waits"]))
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
     school.enter(hidden, number=6)
-    assert "clerk of the pupil's school" in str(outsider.ask("confirm", request=hidden.hash))
+    assert "clerk of the pupil's organisation" in str(outsider.ask("confirm", request=hidden.hash))
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
 
 
@@ -549,7 +549,7 @@ def test_a_feed_is_never_the_second_member_of_staff(
         feed.ask("family", pseudonym=ANNA[2].pseudonym),
         feed.form(YES),
     ]
-    assert all("clerk of the pupil's school" in str(answer) for answer in answers), answers
+    assert all("clerk of the pupil's organisation" in str(answer) for answer in answers), answers
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
 
 

@@ -412,7 +412,7 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
     elsewhere.enrol()
     file = ColleagueFile(entries=tuple(elsewhere.entries()))
     data = sealed(file, "district clerk", bytes.fromhex(colleague.key))
-    with at_work(colleague) as session, pytest.raises(VerificationError, match="another school"):
+    with at_work(colleague) as session, pytest.raises(VerificationError, match="another organisation"):
         add_file(session, data)
     assert everything_on(colleague) == []
 

@@ -172,7 +172,7 @@ def test_a_teachers_pages_offer_only_marks(clerk: Clerk, teacher: Clerk) -> None
         assert "Slips for families" not in office.get("classes")
         assert {"Add a pupil", "The new school year"}.isdisjoint(office.page.links)
         assert "Add marks" in open_class(office) and "Add an achievement" not in office.text
-        assert "Leaves the school" not in open_pupil(office, "Сказкина Алёна")
+        assert "Leaves the organisation" not in open_pupil(office, "Сказкина Алёна")
         assert list(office.page.labels["New record"].options.values()) == ["subject_result"]
         office.get("import")
         office.press("Next", {"file": ("list.csv", "name;Кубок\nСказкина Алёна;да\n".encode())})

@@ -364,7 +364,7 @@ def test_ten_nights_of_a_real_moodle(school: School) -> None:
         school.run(NIGHTS / broken, "--reading", reading, code=6)
     with unlocked_office(school.clerk.home) as office:
         assert "Nothing has been received from the electronic journal “moodle”" in office.get("classes")
-        page = office.follow("The school's journal")
+        page = office.follow("The electronic journal")
         assert "Глеб Новиков" in page and "M-004 is Небывалов Тихон" in page and "История" in page
         office.fill("Сказкин Иван, 7м")
         assert "История" not in office.press("Withdraw the ticked records")
@@ -552,7 +552,7 @@ def test_a_thief_of_the_feeds_key_breaks_no_page_of_the_office(school: School, p
     )
     school.forge(feed_lists={"moodle": FeedList(read_ms=2**61, tried_ms=2**62, cases=cases)})
     with unlocked_office(school.clerk.home) as office:
-        assert "The school's journal" in html.unescape(office.get(page))
+        assert "The electronic journal" in html.unescape(office.get(page))
 
 
 def _typed(fact: dict[str, Any]) -> Iterator[str]:

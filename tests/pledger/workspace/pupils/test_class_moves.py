@@ -159,7 +159,7 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
     assert offline_clerk.register().pseudonyms() == pseudonyms
     for first, local_id, says in (
         ("7a-01", "7a-01", "given twice"),
-        ("7a-01", "7a-99", "not in the class register"),
+        ("7a-01", "7a-99", "not in the register"),
         ("7a-02", "7a-01", "is already marked as a duplicate of 7a-01"),
     ):
         with pytest.raises(Usage, match=says):

@@ -41,9 +41,9 @@ def test_a_child_who_returns_under_her_number_has_her_earlier_marks_until_the_st
         own = office.url.split("/", 4)[-1]
         assert "Сказкина" in office.follow("5") and office.status == 200
         office.get(f"{own}/stays")
-        assert "Алгебра" not in office.press("This is a different child")
+        assert "Алгебра" not in office.press("This is a different person")
         office.follow("Find the earlier enrolment")
-        [_, earlier] = office.page.labels["Which of these leavers is the same child?"].options.values()
+        [_, earlier] = office.page.labels["Which of these leavers is the same person?"].options.values()
         assert "Алгебра 5" in office.press("Link the two enrolments", earlier=earlier)
     assert len(clerk.entries()) == signed
 
