@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ledger.errors import VerificationError
-from ledger.governance.roster import Roster
+from ledger.governance.roster import Roster, valid_schemas
 from ledger.proofs.record_proof import parse_record_proof
 from ledger.records.award_texts import LANGUAGES, award_texts
 from ledger.records.credential import SignedAward, parse_award
@@ -42,7 +42,7 @@ def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequ
             "of the log",
             agency,
         )
-    kinds = [roster.record_schema.kinds[name] for roster in rosters if name in roster.record_schema.kinds]
+    kinds = [schema.kinds[name] for schema in valid_schemas(rosters) if name in schema.kinds]
     texts = (
         award_texts(name, found.shown.fields, language, kind.labels)
         for kind in kinds

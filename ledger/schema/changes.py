@@ -12,9 +12,9 @@ from ledger.errors import Malformed
 from ledger.json_reader import Json
 from ledger.schema.fields import Schema
 from ledger.schema.line import line_key
-from ledger.schema.program_kinds import program_schema, with_lists
+from ledger.schema.program_kinds import PAPERWORK, program_schema, with_lists
 from ledger.schema.record_types import SHARED_FIELDS, Kind, RecordSchema, parse_record_schema
-from ledger.schema.vocabulary import ROLES, check_text
+from ledger.schema.vocabulary import check_text
 from ledger.sentence import Sentence
 
 _NEEDED_KINDS = [name for name in program_schema()["kinds"] if name != "attendance_summary"]
@@ -26,20 +26,8 @@ _TAKEN_FIELDS = frozenset(
         "counted_in",
         # An import keeps its settings and the fields in one namespace. A later release must add no name here.
         *("class", "column", "columns", "enrol", "first", "formulas", "header", "headings", "hidden", "kind"),
-        *(
-            "last",
-            "letter",
-            "line",
-            "local_id",
-            "mark",
-            "marks",
-            "missed",
-            "names",
-            "order",
-            "place",
-            "pupil",
-        ),
-        *("record", "repeat", "result_column", "rows", "school_column", "short", "split", "table", "turned"),
+        *("last", "letter", "line", "local_id", "mark", "marks", "missed", "names", "order", "place"),
+        *("pupil", "repeat", "result_column", "rows", "school_column", "short", "split", "table", "turned"),
         *("wording", "words"),
     }
 )
@@ -110,7 +98,7 @@ def _label_mistakes(kinds: Mapping[str, Kind]) -> Iterator[str]:
 
 def _word_mistakes(kind: Kind, old: Kind | None) -> Iterator[str]:
     """Yield a mistake for each new title, label or choice with a forbidden word."""
-    known = {*ROLES, *(text for _, text in (_texts_of(old) if old else ()))}
+    known = {text for _, text in (_texts_of(old) if old else ())}
     for path, text in _texts_of(kind):
         try:
             if text not in known:
@@ -120,11 +108,14 @@ def _word_mistakes(kind: Kind, old: Kind | None) -> Iterator[str]:
 
 
 def _texts_of(kind: Kind) -> Iterator[tuple[str, str]]:
+    """Yield the key and the text of each title, label and choice. Paperwork's lists only repeat codes."""
     path = f"kinds.{kind.name}"
     yield from ((f"{path}.title", text) for text in kind.title.values())
     for name, label in kind.labels.items():
         yield from ((f"{path}.fields.{name}.label", text) for text in label.values())
-    yield from ((f"{path}.fields.{name}.choices", choice) for name, choice in kind.choices())
+    for name, choice in kind.choices():
+        if not (kind.name in PAPERWORK and name in ("kinds", "role", "wrong_field")):
+            yield f"{path}.fields.{name}.choices", choice
 
 
 def _narrowings(old: Kind, new: Kind) -> Iterator[str]:
