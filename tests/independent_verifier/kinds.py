@@ -1,6 +1,6 @@
 """The independent verifier, sections 7.3 and 14.2 (step 5) of docs/FORMAT.md: a record fits its kind.
 
-It leaves out the field rules of docs/PROTOCOL.md. Of a schema it checks only what the formats differ in.
+It leaves out the field rules of docs/PROTOCOL.md, and checks only where the formats of a schema differ.
 """
 
 from __future__ import annotations
