@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -12,12 +13,14 @@ from ledger import codec
 from ledger.excerpt.form import Excerpt, Question, ShownBranch, format_message, parse_excerpt
 from ledger.forks.evidence import prove_openings
 from ledger.governance.events import Governance, Revoke, scope_commitment
+from ledger.governance.roster import parse_roster
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of, reconcile_of
 from ledger.origin import Place
 from ledger.proofs.record_proof import make_record_proof
 from ledger.records.private_entry import PrivateBodies
 from ledger.records.record import Record
+from ledger.schema.program_kinds import patched
 from ledger.schema.vocabulary import About
 from ledger.tlog.proof import format_proof
 from ledger.verify.trust import TrustedSource
@@ -30,6 +33,7 @@ from tests.support.forked_logs import cut, era_after, era_card, reopened, replac
 from tests.support.ledger_files import ALL, evidence_of, tree
 from tests.support.memory_ledger import Files, Log, MemorySource, World, record, seed
 from tests.support.record_proofs import receipt
+from tests.support.roster_versions import small_schema
 
 MARK = record()
 PLACE = Place(1, 3)
@@ -411,3 +415,61 @@ def test_an_edited_excerpt_can_hide_news_but_invents_none(ending: Ending) -> Non
         for view in judges.accepted:
             assert view.confirmed_end <= whole.confirmed_end, name
             assert whole.problems or not view.problems, name
+
+
+NUMBER = {"type": "integer", "minimum": 0, "maximum": 9}
+ROW = {"type": "object", "additionalProperties": False, "properties": {"score": NUMBER}, "required": []}
+ROWS = {"type": "array", "items": ROW, "minItems": 0, "maxItems": 1, "uniqueItems": False}
+
+
+def vote(world: World, number: int, change: dict[str, Any]) -> None:
+    """Add a version in which the kind ``notice`` has a field "own", and is changed by a merge patch."""
+    schema = small_schema()
+    schema["kinds"]["notice"]["schema"]["properties"]["own"] = NUMBER
+    schema["kinds"]["notice"] = patched(schema["kinds"]["notice"], change)
+    value = json.loads(world.roster.raw) | {
+        "version": world.roster.version + 1,
+        "prev": world.roster.hash.hex(),
+    }
+    value = patched(value, {"format": number if number > 1 else None}) | {"record_schema": schema}
+    roster = parse_roster(json.dumps(value).encode())
+    world.add_roster(roster, world.sign_roster(roster, roster.agencies))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "formats"),
+    [
+        ({}, {1, 2}),
+        ({"title": {"fr": "Avis"}}, {2}),
+        ({"labels": {"own": {"en": "Own"}}}, {2}),
+        ({"explanation": {"ru": None}}, {2}),
+        ({"explanation": {"ru": "no Russian letter is in this"}}, {2}),
+        ({"schema": {"properties": {"other": {"enum": ["First Class"]}}}}, {2}),
+        ({"schema": {"properties": {"top_score": NUMBER}}}, {2}),
+        ({"schema": {"properties": {"other": ROWS}}}, {2}),
+        ({"labels": {}}, set()),
+        ({"title": {"french": "Avis"}}, set()),
+        ({"title": {"en": "x" * 121}}, set()),
+        ({"labels": {"hours": {"en": "Rank"}}, "schema": {"properties": {"hours": NUMBER}}}, set()),
+    ],
+    ids=str,
+)
+def test_format_1_refuses_what_format_2_relaxes(change: dict[str, Any], formats: set[int]) -> None:
+    for number in (1, 2):
+        story = Story(record("notice", own=1))
+        files = story.certified()
+        vote(story.world, number, change)
+        assert story.judges(files).verdict(story.proof) == (PLACE if number in formats else {"record.proof"})
+
+
+@pytest.mark.slow
+def test_a_later_version_neither_rewords_nor_spoils_a_proof() -> None:
+    story = Story(record("notice", own=1))
+    for label in ("Old", "New"):
+        vote(story.world, 2, {"labels": {"own": {"en": label}}})
+    vote(story.world, 1, {"title": {"en": "Invalid in format 1"}})
+    write(story.log, story.log.adopt(cards=story.log.pins()))
+    judges = story.judges(story.certified())
+    assert judges.verdict(story.proof) == PLACE
+    assert judges.wording(story.proof) == ({}, {"own": {"en": "Old"}})

@@ -395,3 +395,20 @@ def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> Non
     del files[next(path for path in files if path.startswith("log/centre/1/tile/entries/001"))]
     assert verify(MemorySource(files), world.ledger_id).verdict == "failed"
     assert verifier.verify(files, world.ledger_id, "leaf")["verdict"] == "failed"
+
+
+@pytest.mark.parametrize("value", [b"1", b"3", b"true", b'"2"', b"null"])
+def test_the_only_number_of_a_format_is_2(value: bytes) -> None:
+    world = World()
+    raw = world.roster.raw.replace(b'"format": 2', b'"format": ' + value)
+    files = {"roster/1.json": raw, "roster/1.note": world.signatures}
+    assert codes(agreed(files, roster_hash(raw))) == {"roster.form"}
+
+
+@pytest.mark.parametrize(("number", "expected"), [(1, set()), (2, {"roster.quorum"})])
+def test_a_change_of_the_format_is_no_single_change(number: int, expected: set[str]) -> None:
+    world = World(record_schema=small_schema(), format=1)
+    staying = {name: f"{name} root" for name in ("centre", "district")}
+    second = world.next_roster(staying, final_heads={"sport": world.logs["sport"].end()}, format=number)
+    files = world.tree() | {"roster/2.note": world.sign_roster(second, staying)}
+    assert codes(agreed(files, world.ledger_id)) == expected
