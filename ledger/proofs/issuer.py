@@ -10,6 +10,7 @@ from ledger.errors import Malformed
 from ledger.excerpt.view import LoggedLeaf, LogView
 from ledger.governance.authorization import valid_grants_on
 from ledger.governance.events import parse_scope, scope_commitment
+from ledger.governance.roster import valid_schemas
 from ledger.proofs.claim import Claim
 from ledger.records.portfolio import named_schools
 from ledger.records.record import Record
@@ -31,7 +32,7 @@ def proven_scope(claim: Claim, logged: LoggedLeaf, view: LogView) -> Scope | Non
         scope = parse_scope(proof.scope)
     except Malformed:
         return None
-    schemas = (roster.record_schema for roster in view.ledger.rosters)
+    schemas = valid_schemas(view.ledger.rosters)
     kinds = (schema.kinds[proof.shown.kind] for schema in schemas if proof.shown.kind in schema.kinds)
     is_allowed = any(_allows(scope, kind, proof.shown.fields, claim.whole) for kind in kinds)
     return scope if scope.about and is_allowed else None

@@ -24,6 +24,7 @@ _TAKEN_FIELDS = frozenset(
         *(field for kind in program_schema()["kinds"].values() for field in kind["schema"]["properties"]),
         *SHARED_FIELDS,
         "counted_in",
+        "record",  # in an objection, it stands for the whole record
         # An import keeps its settings and the fields in one namespace. A later release must add no name here.
         *("class", "column", "columns", "enrol", "first", "formulas", "header", "headings", "hidden", "kind"),
         *("last", "letter", "line", "local_id", "mark", "marks", "missed", "names", "order", "place"),
