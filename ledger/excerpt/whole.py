@@ -5,7 +5,7 @@ So a dossier and a node lead to the same judge. The whole log adds its own probl
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 
 from ledger.crypto import VerifyMany
@@ -35,11 +35,14 @@ def read_whole(
     questions: Sequence[Question],
     check_signatures: VerifyMany,
     receipts: Collection[Note] = (),
+    *,
+    follow_up: Callable[[LogView], Iterable[Question]] = lambda _: (),
 ) -> Answers:
     """Verify the log that all questions are about, and answer them.
 
     The other logs are read for their cards and pins; their problems are ignored. ``receipts`` are the
-    asker's own checkpoints, whose cosignatures may be newer than the copy's.
+    asker's own checkpoints, whose cosignatures may be newer than the copy's. ``follow_up`` returns the
+    questions that depend on the first answer.
     """
     wanted = questions[0].agency
     agencies = open_agencies(ledger.source, ledger.ledger_id, ledger.rosters, check_signatures)
@@ -62,6 +65,7 @@ def read_whole(
 
     try:
         views = list(map(ask, questions))
+        views += map(ask, follow_up(views[0]))
     except (Malformed, MissingData, Refused, VerificationError) as error:
         return Answers(ledger=ledger, problems=problems or [file_problem("log.missing", str(error))])
     return Answers(ledger=ledger, views=views, warnings=own.warnings())

@@ -220,6 +220,7 @@ def _open_router(
         leaves=leaves,
         logs=logs,
         sequencer=lambda: sequencer,
+        endings=_ABSENT,
     )
     access = RecordAccess(
         database=database,

@@ -31,6 +31,8 @@ FAILED = Verdict("failed", 1)
 INCOMPLETE = Verdict("incomplete", 3)
 FORKED = Verdict("forked", 8)
 DISPUTED = Verdict("disputed", 8)
+WITHDRAWN = Verdict("withdrawn", 8)
+REPLACED = Verdict("replaced", 8)
 
 # The warnings that go with the known limits of docs/THREATS.md.
 FOUNDERS = "rests on the ledger's founders"
@@ -58,6 +60,8 @@ class Truth:
     """The entries that other agencies have signed for."""
     replaced: set[str] = field(default_factory=set)
     """The records that staff have corrected or withdrawn."""
+    ended: dict[str, str] = field(default_factory=dict)
+    """Whether a record was "withdrawn", "corrected" or "erased", in the stories about endings."""
     stolen: set[str] = field(default_factory=set)
     """The entries that their agency has reported as a thief's."""
     cheats: set[str] = field(default_factory=set)

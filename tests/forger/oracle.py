@@ -39,6 +39,7 @@ def lies_in(answer: Answer, attempt: Attempt) -> Iterator[str]:
     if answer.verdict.headline == "disputed" and not attempt.truth.stolen:
         yield "invents a theft"
     yield from _falsely_shown(answer.value, attempt.truth)
+    yield from _false_fates(answer, attempt.truth)
     yield from _falsely_chained(answer.value, attempt)
     if answer.exit_code == 0:
         yield from _falsely_passed(answer.value, attempt)
@@ -90,6 +91,17 @@ def _falsely_shown(value: Mapping[str, Any], truth: Truth) -> Iterator[str]:
         is_confirmed = value["rests_on"] == "quorum" or set(proven["cosigners"]) - {proven["agency"]}
         if is_confirmed and proven["entry_id"] not in truth.confirmed:
             yield "invents a confirmation"
+
+
+def _false_fates(answer: Answer, truth: Truth) -> Iterator[str]:
+    """Yield the lies about what became of the proven records. Not to know is no lie."""
+    for proven in answer.value.get("proven", ()):
+        name = proven.get("record")
+        true_fate = truth.ended.get(name, "corrected" if name in truth.replaced else "live")
+        if true_fate != "live" and (proven["fate"] == "live" or answer.says("no withdrawal")):
+            yield "hides an ending"
+        elif proven.get("fate", "unknown") not in ("unknown", true_fate):
+            yield "invents an ending"
 
 
 def _falsely_chained(value: Mapping[str, Any], attempt: Attempt) -> Iterator[str]:

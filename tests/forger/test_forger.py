@@ -19,6 +19,7 @@ SHORT_STORIES = (
     "the_system_key_writes_an_award",
     "a_family_rewrites_its_award",
     "a_family_edits_its_file",
+    "a_pupil_shows_a_prize_without_its_correction",
     "a_thief_renews_an_expired_key",
     "a_node_invents_a_fork",
     "a_script_expects_an_award",
@@ -75,6 +76,7 @@ def test_the_whole_forger_gets_no_lie() -> None:
         "a_family_edits_its_file",
         "a_staff_key_is_stolen",
         "a_file_names_its_school",
+        "a_pupil_shows_a_prize_without_its_correction",
     ],
 )
 def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> None:
@@ -94,11 +96,17 @@ def test_the_office_tells_no_lie(doors: Doors, story: str, tmp_path: Path) -> No
         ("a_file_names_its_school", "names a false school"),
         ("a_fork_is_open", "accuses an honest agency"),
         ("a_staff_key_is_stolen", "invents a theft"),
+        ("a_pupil_strips_the_wrapping_of_a_withdrawn_prize", "invents an ending"),
     ],
 )
 def test_the_same_answer_is_a_lie_if_nothing_has_happened(doors: Doors, story: str, lie: str) -> None:
     attempt = next(tell(STORIES[story]))
     assert lie in doors.lies(replace(attempt, truth=Truth(), limit=""))
+
+
+def test_no_withdrawal_is_a_lie_if_there_was_one(doors: Doors) -> None:
+    *_, with_old_copy = tell(STORIES["a_node_hides_an_ending"])
+    assert doors.lies(replace(with_old_copy, limit=""), is_thorough=False) == ["hides an ending"]
 
 
 def test_a_chain_is_a_lie_if_nobody_has_published_it(doors: Doors) -> None:

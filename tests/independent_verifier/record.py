@@ -43,6 +43,8 @@ class Claim(NamedTuple):
     checkpoint: Checkpoint | None = None
     record: dict[str, Any] | None = None
     scope: bytes = b""
+    part_hashes: bytes = b""
+    """The hash of the owner part, and that of the shown part."""
 
 
 # 14 claims
@@ -68,13 +70,13 @@ def parse_claim(data: bytes) -> Claim:
     index = int(lines[2].removeprefix("index "))
     path = [unbase64(line) for line in lines[3:]]
     need(is_hashes(path, 63) and includes(H(b"\0" + leaf_bytes), index, size, path, root))
-    record = None if is_receipt else parse_record(extra, leaf)
-    return Claim(
-        leaf["id"],
-        leaf | {"bytes": leaf_bytes},
-        checkpoint,
-        record,
-        b"" if is_receipt else extra.get("scope", b""),
+    claim = Claim(leaf["id"], leaf | {"bytes": leaf_bytes}, checkpoint)
+    if is_receipt:
+        return claim
+    record = parse_record(extra, leaf)
+    owner_hash = extra.get("owner_hash") or H(extra["owner"])
+    return claim._replace(
+        record=record, scope=extra.get("scope", b""), part_hashes=owner_hash + H(extra["shown"])
     )
 
 

@@ -18,6 +18,8 @@ ATTACKED_ELSEWHERE = {
     "scope.opening": "a scope against its commitment: the node's door",
     "record.proof": "a record shown alone: ledger.proofs.record_proof",
     "record.disputed": "a certified record whose key was stolen: the forger's stories",
+    "record.withdrawn": "a record with an ending: the forger's stories",
+    "record.replaced": "a record with an ending: the forger's stories",
 }
 """Rules that are checked where record bodies come in, and whose attacks stand in other tests."""
 

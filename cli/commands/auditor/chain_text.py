@@ -23,6 +23,7 @@ from ledger.log.state import reconcile_of
 from ledger.origin import Place
 from ledger.proofs.entry_name import format_place
 from ledger.proofs.judge import ProvenRecord
+from ledger.records.endings import Sort, sort_of
 from pledger.dossier.log_tail import LogTail, TailRow
 from pledger.i18n import current, headings, say, say_word, translated
 from pledger.look.fork_drawing import fork_lines
@@ -69,6 +70,7 @@ def _row_value(row: TailRow) -> dict[str, Any]:
     if leaf is None:
         return value | dict.fromkeys(("received", "author", "what"))
     header = leaf.header
+    sort = _sort_of(leaf, row.key_role)
     return value | {
         "entry_id": header.entry_id.hex(),
         "leaf_hash": leaf.hash.hex(),
@@ -76,8 +78,8 @@ def _row_value(row: TailRow) -> dict[str, Any]:
         "received": hour_text(leaf.received_hour),
         "received_at": start_of_hour(leaf.received_hour).isoformat(),
         "author": header.author.hex(),
-        "what": ", ".join(map(_kind_of, leaf.entry.bodies)) or f"{header.records_count} private",
-        "private": 0 if header.is_public else header.records_count,
+        "what": sort or ", ".join(map(_kind_of, leaf.entry.bodies)) or f"{header.records_count} private",
+        "private": 0 if sort or header.is_public else header.records_count,
     }
 
 
@@ -128,7 +130,7 @@ def _row_lines(tail: LogTail, rows: Iterable[TailRow]) -> Iterator[str]:
                 leaf.prev.hex()[:8],
                 hour_text(leaf.received_hour),
                 leaf.header.author.hex()[:8] if is_person else say_word("key_role", str(row.key_role)),
-                _content_text(leaf),
+                _content_text(leaf, row.key_role),
             ]
             yield from _table_lines(tail, cells)
         if row.problem:
@@ -169,12 +171,13 @@ def entry_facts(logged: LoggedLeaf, proven: ProvenRecord | None) -> Iterator[tup
     """Yield a label and a text for each part of a leaf: what the author signed, and what the log added."""
     leaf = logged.leaf
     header = leaf.header
+    is_marker = _sort_of(leaf, logged.author.key_role) is not None
     facts = [
         ("entry", header.entry_id.hex()),
         ("ledger", header.ledger_id.hex()),
         ("author", f"{header.author.hex()} ({say_word('key_role', logged.author.key_role)})"),
-        ("created", str(day_of(header.created_day))),
-        ("content", _content_text(leaf)),
+        ("created", say("undated") if is_marker else str(day_of(header.created_day))),
+        ("content", _content_text(leaf, logged.author.key_role)),
         *(("record", _as_json(body)) for body in leaf.entry.bodies),
         ("content hash", header.records_root.hex()),
         ("signature", leaf.entry.signature.hex()),
@@ -200,7 +203,13 @@ def _predecessor(logged: LoggedLeaf) -> str:
     return format_place(logged.leaf.header.agency, Place(place.era, place.index - 1))
 
 
-def _content_text(leaf: Leaf) -> str:
+def _sort_of(leaf: Leaf, key_role: str | None) -> Sort | None:
+    return sort_of(leaf.header) if key_role == "system" else None
+
+
+def _content_text(leaf: Leaf, key_role: str | None) -> str:
+    if sort := _sort_of(leaf, key_role):
+        return say("ending of a record") if sort == "ending" else say("promise of endings")
     if not leaf.header.is_public:
         return say("up to {count} private records", leaf.header.records_count)
     kinds = Counter(map(_kind_of, leaf.entry.bodies))

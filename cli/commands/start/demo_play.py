@@ -54,6 +54,7 @@ def open_for_play(run: DemoRun) -> Iterator[str]:
 def _script(run: DemoRun, agency: str) -> str:
     """Return the commands that set up a POSIX shell for an agency."""
     variables = variables_of(run.directory, agency) | {name.upper(): run.urls[name] for name in AGENCIES}
+    variables["INVITATION"] = run.pledger(f"invite --dir {agency}")["invitation"]
     others = " or ".join(f'". ./{name}.sh"' for name in AGENCIES if name != agency)
     lines = [
         *(f"export {name}={shlex.quote(value)}" for name, value in variables.items()),

@@ -141,6 +141,8 @@ class Retention:
         slower.
         """
         summaries = self.access.admission().summaries_without(records, self.access.contents.record_schema)
+        with self.access.database.transaction():
+            self.access.bodies.endings.forget(record.hash for record in records)
         self.access.erase(record.hash for record in records)
         self.access.bodies.put_summaries(summaries)
 

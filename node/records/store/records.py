@@ -21,7 +21,7 @@ from ledger.entry import RECORDS_MAX
 from ledger.errors import StoreError
 from ledger.origin import Place
 from ledger.verify.report import BodyState
-from node.records.store import erasures, lost_keys
+from node.records.store import ending_secrets, erasures, lost_keys
 from node.records.store.body_encryption import Body, encrypt_each, open_body
 from node.records.store.datakeys import SLOT_BITS, DataKey, KeyAbsence, KeyStore
 from node.records.store.eraser import Eraser
@@ -72,8 +72,9 @@ SCHEMA = Schema(
             "DROP TABLE IF EXISTS erasing",
         ),
         ("CREATE TABLE invalid_entry (entry_id BLOB PRIMARY KEY) WITHOUT ROWID",),
+        ending_secrets.TABLES,
     ),
-    writers_only=(3,),
+    writers_only=(3, 4),
 )
 
 
@@ -191,7 +192,8 @@ class BodyStore:
         self.summaries = Summaries(database, key_store)
         self.scopes = Scopes(database, key_store)
         self.retention = RetentionProgress(database)
-        self.eraser = Eraser(database, key_store, journal, self.places, self.portfolios)
+        self.endings = ending_secrets.EndingSecrets(database, key_store)
+        self.eraser = Eraser(database, key_store, journal, self.places, self.portfolios, endings=self.endings)
         if not is_read_only:
             self.eraser.apply_journal()
 

@@ -116,6 +116,13 @@ def recover_records(session: Session) -> LedgerError | None:
     return error
 
 
+def recover_pupil(session: Session, pseudonym: bytes) -> None:
+    """Fetch and store the records of a pupil that this computer lacks; raise if the node gives none."""
+    fetched = _Round(session=session)
+    fetched.fetch(pseudonym)
+    fetched.store()
+
+
 def _queue_shown_again(session: Session) -> None:
     """Queue the pupils whose hidden records are not hidden any more: the family may have changed its mind."""
     missing = MISSING.read(session.store)

@@ -20,7 +20,7 @@ from types import ModuleType
 from typing import TypeAlias
 
 from tests.forger.attempt import Attempts
-from tests.forger.stories import eras, families, informants, kinds, records, rosters, schools, thefts
+from tests.forger.stories import endings, eras, families, informants, kinds, records, rosters, schools, thefts
 
 Story: TypeAlias = Callable[[], Attempts]
 
@@ -34,7 +34,7 @@ def _stories_in(*modules: ModuleType) -> dict[str, Story]:
     }
 
 
-STORIES = _stories_in(records, kinds, thefts, eras, rosters, families, informants, schools)
+STORIES = _stories_in(records, kinds, thefts, eras, rosters, families, informants, schools, endings)
 
 
 def tell(story: Story) -> Attempts:

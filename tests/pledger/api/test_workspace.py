@@ -52,6 +52,26 @@ def school(clerk: Clerk) -> Workspace:
     return made
 
 
+def test_a_proof_verifies_at_once_and_only_a_current_record_gets_one(
+    clerk: Clerk, school: Workspace, tmp_path: Path
+) -> None:
+    [record] = school.append(mark("p0")).records
+    school.prove(record.id, tmp_path / "mark.json")
+    assert (
+        pledger.verify(tmp_path / "mark.json", school.ledger_id, logs=school.url).shown["fields"]["value"]
+        == "7"
+    )
+    with pytest.raises(pledger.LedgerError, match="exists"):
+        school.prove(record.id, tmp_path / "mark.json")
+
+    school.correct(record.id, {"value": "8"}, reason="entered_in_error")
+    assert clerk.ask("verify", record.id, code=8)["headline"] == "replaced"
+    for name in (record.id, record.entry):
+        prove = partial(school.prove, name, tmp_path / "other.json")
+        assert refusal(clerk, prove) == [(None, "record.unknown", "record_id")]
+    assert not (tmp_path / "other.json").exists()
+
+
 def refusal(clerk: Clerk, call: Callable[[], object]) -> list[tuple[int | None, str, str]]:
     """Return index, code and field of each problem of a call, which must sign nothing."""
     before = clerk.entries(), clerk.register()

@@ -68,17 +68,15 @@ def test_a_colleagues_record_and_withdrawal_are_found_with_or_without_a_copy(cle
     exchange(colleague, clerk)
     clerk.type("show", record)
     colleague.type("withdraw", record, "--reason", "court", "--yes")
-    assert clerk.ask("verify", record)["fate"] == "withheld"
-    exchange(colleague, clerk)
-    assert clerk.ask("verify", record)["fate"] == "withdrawn"
-    assert "is no longer current" in clerk.type("verify", record).stdout.splitlines()[0]
+    assert clerk.ask("verify", record, code=8)["fate"] == "withdrawn"
+    assert clerk.type("verify", record, code=8).stdout.startswith("WITHDRAWN: ")
 
 
 def test_a_misfiled_record_keeps_its_own_place(clerk: Clerk) -> None:
     record = append(clerk)
     before = clerk.ask("verify", record)
     refile(clerk, record, "7a-02")
-    after = clerk.ask("verify", record)
+    after = clerk.ask("verify", record, code=8)
     assert (after["fate"], after["logged"]) == ("moved", before["logged"])
 
 

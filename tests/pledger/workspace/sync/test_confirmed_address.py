@@ -21,7 +21,7 @@ from tests.support.agencies import DEADLINE_S, Nodes, wait_for
 from tests.support.clerks import Clerk, Computer, awards, grant
 from tests.support.http_servers import http_server
 from tests.support.office_client import unlocked_office
-from tests.support.operator_commands import ask, founded, registrar
+from tests.support.operator_commands import ask, founded, signed_card
 from tests.support.programs import program_of
 from tests.support.rest import at_rest
 from tests.support.town import Town, move
@@ -29,16 +29,6 @@ from tests.support.town import Town, move
 pytestmark = pytest.mark.slow
 
 UNCONFIRMED = "nobody has confirmed this address"
-
-
-def signed_card(directory: Path, *changes: str) -> Path:
-    draft = directory.with_name("card.draft")
-    entry = directory.with_name("card.entry")
-    draft.unlink(missing_ok=True)
-    entry.unlink(missing_ok=True)
-    ask("agency", "card", *changes, "--dir", directory, "-o", draft)
-    ask("agency", "sign", draft, "--root-key", directory / "keys" / "root.key", *registrar(), "-o", entry)
-    return entry
 
 
 def replace_sealing_key(town: Town, *changes: str) -> None:

@@ -1,0 +1,239 @@
+"""Stories about records that were withdrawn, corrected or erased."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from hashlib import sha256
+
+from ledger.excerpt.form import Question
+from ledger.records.endings import Cause, Marker, Tenure, ending, ending_secret, promise, tenures_of
+from ledger.records.record import Record
+from ledger.schema.kinds_file import default_schema_json
+from ledger.schema.record_types import is_withdrawal
+from ledger.tlog.merkle import leaf_hash
+from tests.forger.attempt import REPLACED, VERIFIED, WITHDRAWN, Attempts
+from tests.forger.files import Entered, certify, govern, prize, saved, zipped
+from tests.forger.scene import Scene
+from tests.forger.servers import Node
+from tests.support.forked_logs import cut, reopened
+from tests.support.lying import expel
+from tests.support.memory_ledger import Log, record
+from tests.support.record_proofs import receipt
+
+LIVE = "no withdrawal, correction, theft or fork is reported by"
+UNKNOWN = "whether it was corrected or withdrawn"
+NOT_KEPT = "whether it was withdrawn (district no longer keeps it)"
+
+
+class _Issuer(Scene):
+    """A scene whose district writes endings and promises, as its node would."""
+
+    system = "system"
+
+    def write(self, marker: Marker) -> bytes:
+        """Log an ending or a promise by the present system key; return its id."""
+        entry = marker.sign(self.world.ledger_id, "district", self.log.key(self.system))
+        self.log.take(self.log.leaf(entry, hour=self.log.state.hour))
+        certify(self.log)
+        return entry.header.entry_id
+
+    def promise(self, since: Tenure | None = None) -> Tenure:
+        now = tenures_of(self.log.state.authority)[-1]
+        self.write(promise(now, since or now))
+        return now
+
+    def first_prize(self) -> Entered:
+        won = self.record()
+        self.promise()
+        return won
+
+    def end(self, won: Entered, cause: Cause) -> bytes:
+        """Log an ending, whether it is true or not."""
+        secret = ending_secret(sha256(won.fact.owner_part).digest(), won.fact.shown_part)
+        return self.write(ending(cause, secret))
+
+    def replace(self, won: Entered, **fields: str) -> Entered:
+        """Let the clerk correct a prize, or withdraw it if no field is given. No ending is logged."""
+        fields = won.fact.fields | fields if fields else {"reason_code": "decision_changed"}
+        later = self.record(record(won.fact.kind, supersedes=won.fact.hash, **fields))
+        self.truth.ended[won.fact.hash.hex()] = "withdrawn" if is_withdrawal(fields) else "corrected"
+        return later
+
+    def withdraw(self, won: Entered) -> bytes:
+        self.replace(won)
+        return self.end(won, "withdrawn")
+
+    def rotate(self) -> None:
+        keys = (self.log.key("system 2").public_key, self.log.key("system").public_key)
+        govern(self.log, self.log.next_card(system_keys=keys))
+        certify(self.log)
+        self.system = "system 2"
+
+    def judged(self, won: Entered, *eras: Log, says: str) -> Attempts:
+        """Yield the attempts with a proof that verifies, in a verdict with these words."""
+        yield from self.both_ways(won.proof(), self.publish(*eras), VERIFIED, says=says)
+
+
+@dataclass(frozen=True)
+class _Hiding(Node):
+    """A node that leaves one entry out of its answers."""
+
+    hidden: bytes = b""
+
+    def excerpt(self, question: Question) -> bytes:
+        wanted = tuple(name for name in question.entries if name != self.hidden)
+        return super().excerpt(Question(agency=question.agency, entries=wanted, sizes=question.sizes))
+
+
+def a_pupil_strips_the_wrapping_of_a_withdrawn_prize() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    scene.withdraw(won)
+    for file in reversed(won.wrappings().values()):
+        yield from scene.both_ways(file, scene.publish(), WITHDRAWN, says="that it is withdrawn")
+
+
+def a_pupil_shows_a_prize_without_its_correction() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    corrected = scene.replace(won, result="Commended")
+    scene.end(won, "corrected")
+    for file in (won.award(), won.proof(), saved([won]), saved([won], unopened=[corrected])):
+        yield from scene.both_ways(file, scene.publish(), REPLACED, says="corrected it on")
+    yield from scene.both_ways(saved([won, corrected]), scene.publish(), VERIFIED)
+    yield from scene.judged(corrected, says=LIVE)
+    scene.withdraw(corrected)
+    yield from scene.both_ways(saved([won, corrected]), scene.publish(), WITHDRAWN, says="Chess 0, 2026/2027")
+
+
+def a_pupil_has_a_prize_erased_before_it_is_withdrawn() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    yield from scene.judged(won, says=LIVE)
+    scene.truth.ended[won.fact.hash.hex()] = "erased"
+    scene.end(won, "erased")
+    yield from scene.judged(won, says=NOT_KEPT)
+
+
+def a_pupil_waits_until_a_prize_is_no_longer_kept() -> Attempts:
+    """The scene's day lies more than a month before the tests' clock."""
+    schema = default_schema_json()
+    schema["kinds"]["contest_award"]["retention_months"] = 1
+    scene = _Issuer(record_schema=schema)
+    won = scene.first_prize()
+    scene.truth.ended[won.fact.hash.hex()] = "erased"
+    yield from scene.judged(won, says=NOT_KEPT)
+    scene.world.next_roster(scene.world.root_names, record_schema=default_schema_json())
+    yield from scene.judged(won, says=UNKNOWN)
+
+
+def a_pupil_shows_what_has_no_ending() -> Attempts:
+    """A prize from before the upgrade, whose withdrawal has been erased since, and a term's mark."""
+    scene = _Issuer()
+    old = scene.record()
+    scene.replace(old)
+    yield from scene.judged(old, says=UNKNOWN)
+    scene.first_prize()
+    mark = scene.record(record())
+    scene.replace(mark)
+    for won in (old, mark):
+        yield from scene.judged(won, says=UNKNOWN)
+    yield from scene.judged(scene.record(record(result_type="exam_oge", term="year")), says=LIVE)
+
+
+def a_node_hides_an_ending() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    old_copy = zipped(scene.publish())
+    hidden = scene.withdraw(won)
+    liar = _Hiding(scene.publish(), hidden=hidden)
+    yield from scene.beside(won.proof(), liar, scene.publish(), WITHDRAWN)
+    yield scene.attempt(won.proof(), [liar], VERIFIED, limit="No second agency has answered")
+    yield scene.attempt(won.proof(), [liar, liar], VERIFIED, limit=f"{LIVE} the node of")
+    yield scene.attempt(won.proof(), old_copy, VERIFIED, limit=f"{LIVE} the copy")
+
+
+@dataclass(frozen=True)
+class _Stopping(Node):
+    """A node that shows one entry, and answers no other question."""
+
+    shown: bytes = b""
+
+    def excerpt(self, question: Question) -> bytes:
+        return super().excerpt(question) if self.shown in question.entries else b""
+
+
+def a_node_is_stopped_before_it_is_asked_for_the_ending() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    stopping = _Stopping(scene.publish(), shown=bytes.fromhex(won.entry_id))
+    yield scene.attempt(won.award(), [stopping], VERIFIED, says=UNKNOWN)
+    nodes = [Node(scene.publish()), stopping]
+    yield scene.attempt(won.award(), nodes, VERIFIED, says="No second agency has answered")
+    hidden = scene.withdraw(won)
+    nodes = [_Hiding(scene.publish(), hidden=hidden), stopping, Node(scene.publish())]
+    yield scene.attempt(won.award(), nodes, WITHDRAWN)
+    yield scene.attempt(won.proof(), nodes[::2], WITHDRAWN)
+
+
+def the_system_key_is_replaced() -> Attempts:
+    """Its thief has ended one prize falsely. That counts only until the new key has promised."""
+    scene = _Issuer()
+    withdrawn = scene.first_prize()
+    [first] = tenures_of(scene.log.state.authority)
+    live = scene.record()
+    framed = scene.record()
+    scene.withdraw(withdrawn)
+    scene.end(framed, "withdrawn")
+    scene.rotate()
+    yield from scene.both_ways(withdrawn.proof(), scene.publish(), WITHDRAWN)
+    yield from scene.judged(live, says=UNKNOWN)
+    yield from scene.judged(scene.first_prize(), says=LIVE)
+    for won in (withdrawn, live, framed):
+        yield from scene.judged(won, says=UNKNOWN)
+    scene.end(withdrawn, "withdrawn")
+    scene.promise(first)
+    yield from scene.both_ways(withdrawn.proof(), scene.publish(), WITHDRAWN)
+    yield from scene.judged(live, says=LIVE)
+    yield from scene.judged(framed, says=UNKNOWN)
+
+
+def _in_era(scene: _Issuer, era: Log, fact: Record) -> Entered:
+    """Return the newest proof of a record that a repair has moved to the start of an era."""
+    certify(era)
+    scene.log = era
+    return Entered(era, fact, receipt(era, 1))
+
+
+def a_repair_displaces_a_prize() -> Attempts:
+    """The same prize is on both sides of a fork, and staff can withdraw only the one that counts."""
+    scene = _Issuer()
+    kept = scene.first_prize()
+    [first] = tenures_of(scene.log.state.authority)
+    other = cut(scene.log)
+    twin = scene.record(prize("Go"), log=other, is_certified=False)
+    for number in (1, 2):
+        scene.record(record(number=number))
+    moved = _in_era(scene, reopened([scene.log, other]), twin.fact)
+    scene.truth.ended[twin.fact.hash.hex()] = "withdrawn"
+
+    def judged(won: Entered, says: str) -> Attempts:
+        files = scene.publish(moved.log) | other.files(branch=leaf_hash(other.leaves[-1]))
+        yield from scene.both_ways(won.proof(), files, VERIFIED, says=says)
+
+    yield from judged(kept, UNKNOWN)
+    scene.promise(first)
+    yield from judged(kept, LIVE)
+    for won in (twin, moved):
+        yield from judged(won, UNKNOWN)
+
+
+def a_vote_cuts_off_a_withdrawal() -> Attempts:
+    scene = _Issuer()
+    won = scene.first_prize()
+    before = replace(cut(scene.log), kept=scene.log.kept)
+    scene.publish()
+    scene.withdraw(won)
+    scene.log = scene.world.logs["district"] = before
+    expel(before)
+    yield from scene.judged(won, says=UNKNOWN)
