@@ -16,7 +16,8 @@ from tests.support.office_pages import open_pupil
 
 TITLE = re.compile(r"{% block title %}(.+?){% endblock %}")
 PLAIN = re.compile(
-    r'[^{]+|{{ (say\("[^"]+"(, [\w.]*(class_name|school_class.name))?\)|[\w.]+ \| class_title|office.home_title) }}'
+    r'[^{]+|{{ (say\("[^"]+"(, [\w.]*(class_name|school_class.name))?\)'
+    r"|[\w.]+ \| class_title|office.home_title) }}"
     r'|{{ say\("[^"]+"\) if office.offers\("classes"\) else say\("[^"]+"\) }}'
 )
 """A title that has at most the name of a class in it."""
