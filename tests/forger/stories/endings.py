@@ -160,7 +160,7 @@ class _Stopping(Node):
     shown: bytes = b""
 
     def excerpt(self, question: Question) -> bytes:
-        return super().excerpt(question) if self.shown in question.entries else b""
+        return super().excerpt(question) if all(map(self.shown.startswith, question.entries)) else b""
 
 
 def a_node_is_stopped_before_it_is_asked_for_the_ending() -> Attempts:
