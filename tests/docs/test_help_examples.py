@@ -19,6 +19,7 @@ import openpyxl
 import pytest
 
 from cli.main import pledger
+from ledger.schema.program_kinds import shipped_text
 from node.directory.stored_passphrase import read_stored_passphrase
 from tests.support.advised_options import all_commands
 from tests.support.agencies import PASSPHRASE, Nodes
@@ -134,6 +135,11 @@ def write_lists(reader: Reader) -> None:
     (reader.folder / "notice.pdf").write_bytes(b"What we record")
 
 
+def write_kinds(reader: Reader) -> None:
+    """Write the example of a kinds file, for a ledger that has classes."""
+    (reader.folder / "kinds.toml").write_text(shipped_text("example.toml").replace("school = false", ""))
+
+
 def ask_to_join_as_agency(reader: Reader) -> None:
     reader.ask_to_join("CODE", "--agency", "sport", "--url", reader.guest().url)
     reader.ask_to_join("OTHER_CODE", "--recovery", "--keys-to", str(reader.folder / "backup"))
@@ -152,6 +158,8 @@ def prepare_restore(reader: Reader) -> None:
 
 BEFORE: dict[str, Callable[[Reader], object]] = {
     "import": write_lists,
+    "kinds kinds.toml": write_kinds,
+    "roster draft --next": write_kinds,
     "correct": Reader.add_award,
     "withdraw": Reader.add_award,
     "verify RECORD": Reader.add_award,

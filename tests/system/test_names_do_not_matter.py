@@ -263,21 +263,19 @@ class Listener:
         self._seal = crypto.seal
         self._owners = dict[bytes, bytes]()
         """The pseudonym for each record's hash. It stands for the hash, which is random for a slip."""
-        self._first_records = set[bytes]()
-        """The hash of each entry's first record. To learn a colleague's rights, a workspace asks about the
-        first record of any one of her entries. The entries' random ids decide which."""
 
     def seal(self, use: crypto.Sealed, reader: bytes, data: bytes) -> bytes:
         """Note a submission or a request, and seal it."""
         if use is crypto.Sealed.SUBMISSION:
             records = [parse_pair(pair) for pair in decoded(data)["records"]]
-            self._first_records.add(records[0].hash)
             self._owners |= {record.hash: record.pseudonym for record in records}
             self.messages.append(("entry", self._plain(decoded(data))))
         elif use is crypto.Sealed.REQUEST:
             *_, action, arguments = decoded(decoded(data)[0])
-            if action == "origin" and arguments["record"] in self._first_records:
-                arguments["record"] = "the first record of an entry"
+            is_downloading = any(earlier == "copies" for earlier, _ in self.messages)
+            if action == "origin" and not is_downloading:
+                # A colleague's rights are asked for with one of her entries. Their random ids decide which.
+                arguments["record"] = "a colleague's record"
             self.messages.append((action, self._plain(arguments)))
         return self._seal(use, reader, data)
 
