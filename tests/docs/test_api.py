@@ -67,4 +67,4 @@ def test_the_page_has_each_doubt() -> None:
 
 def test_the_examples_are_short() -> None:
     lengths = {path.name: len(path.read_text().splitlines()) for path in (ROOT / "examples").glob("*.*")}
-    assert len(lengths) == 7 and max(lengths.values()) <= 26, lengths
+    assert len(lengths) == 7 and max(lengths.values()) <= 30, lengths

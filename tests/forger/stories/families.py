@@ -9,7 +9,7 @@ from tests.forger.scene import Scene
 from tests.support.forked_logs import cut
 from tests.support.memory_ledger import HOUR, record
 
-_NOT_WHOLE = "whether the file has all of the child's records and their corrections"
+_NOT_WHOLE = "whether the file has all of the person's records and their corrections"
 
 
 def a_family_leaves_out_a_correction() -> Attempts:
