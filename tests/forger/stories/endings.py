@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from hashlib import sha256
+from itertools import permutations
 
 from ledger.excerpt.form import Question
 from ledger.records.endings import Cause, Marker, Tenure, ending, ending_secret, promise, tenures_of
@@ -172,7 +173,8 @@ def a_node_is_stopped_before_it_is_asked_for_the_ending() -> Attempts:
     yield scene.attempt(won.award(), nodes, VERIFIED, says="No second agency has answered")
     hidden = scene.withdraw(won)
     nodes = [_Hiding(scene.publish(), hidden=hidden), stopping, Node(scene.publish())]
-    yield scene.attempt(won.award(), nodes, WITHDRAWN)
+    for order in permutations(nodes):
+        yield scene.attempt(won.award(), list(order), WITHDRAWN)
     yield scene.attempt(won.proof(), nodes[::2], WITHDRAWN)
 
 
