@@ -142,7 +142,7 @@ def test_a_misfiled_record_is_hidden_at_once_and_destroyed_by_two(
         countersign(session, find_waiting(session, back["record"][:8]))
     with at_work(colleague) as session:
         waiting = find_waiting(session, back["record"][:8])
-        assert waiting.wish.endswith("entered for the wrong child: Final mark or exam result")
+        assert waiting.wish.endswith("entered for the wrong person: Final mark or exam result")
         countersign(session, waiting)
     with stopped_node(clerk.agency, nodes) as node:
         assert node.stores.bodies.state(wrong.hash) == "erased"
