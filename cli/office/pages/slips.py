@@ -180,7 +180,7 @@ def _details_command(office: Office) -> str:
     view = office.view()
     if not view.own_rights:
         return ""
-    right = max(view.own_rights, key=lambda granted: granted.until)
+    right = max(view.own_rights, key=lambda granted: (granted.until, len(granted.kinds)))
     has_all = set(right.kinds) == set(kinds_of_role(view.record_schema, right.role))
     options = {
         "--role": right.role,

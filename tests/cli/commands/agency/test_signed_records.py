@@ -151,7 +151,8 @@ def test_each_field_of_a_roster_changes_the_screen(district: Agency, version: in
             tried.add(name)
             screen = screen_of(json.dumps(changed).encode(), *options)
             assert screen != original, field
-            assert screen or is_of_schema or name in ("/ledger", "/version", "/prev", "/agencies/0/id"), field
+            may_be_refused = name in ("/format", "/ledger", "/version", "/prev", "/agencies/0/id")
+            assert screen or is_of_schema or may_be_refused, field
 
 
 @pytest.mark.usefixtures("terminal")

@@ -392,7 +392,7 @@ def test_marks_of_5_are_not_taken_for_a_class_called_5(new_computer: Computer) -
 def test_an_id_that_a_spreadsheet_has_changed_is_refused_wherever_it_is_typed_or_listed(
     enrolled: Computer,
 ) -> None:
-    zeros = "differs from 007 in the class register"
+    zeros = "differs from 007 in the register"
     enrolled.type(*enrolling(enrolled, ROSTER.replace("7a-01;Сказкина Алёна", "007;Чудова Нина")))
     [alike] = enrolled.ask(*enrolling(enrolled, ROSTER.replace("7a-02", "7А-02")), code=4)["left_out"]
     assert "looks like 7a-02" in alike["text"]

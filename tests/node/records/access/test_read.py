@@ -337,10 +337,11 @@ def test_only_the_listed_modules_open_bodies() -> None:
         for path in (REPOSITORY / "node").rglob("*.py")
         if re.search(r"\bbodies\.get\(|(open|unlock)_body\(|journal\.waiting\(", path.read_text())
     }
-    # admission judges by them, hourly_entry enters the journal, retention destroys, and a backup is proved by
-    # what opens: none of these answers anybody
+    # admission judges by them, hourly_entry enters the journal, retention destroys, endings looks at the
+    # kind, and a backup is proved by what opens: none of these answers anybody
     assert opening == {
         "node/records/intake/admission.py",
+        "node/records/intake/endings.py",
         "node/records/store/body_encryption.py",
         "node/records/store/portfolio_index.py",
         "node/records/store/records.py",
