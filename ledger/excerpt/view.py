@@ -329,7 +329,10 @@ def joined_view(views: Sequence[LogView]) -> LogView | None:
     joined = _view_of(first.ledger, first.informant, agency, branches, cards)
     if joined is None:
         return None
-    problems = list(_open_forks(joined, (), ()))
+    unsettled = {
+        problem.log for view in views for problem in view.problems if problem.code == "log.unsettled"
+    }
+    problems = [fork for fork in _open_forks(joined, (), ()) if fork.log not in unsettled]
     for view in views:
         for problem in view.problems:
             era = parse_origin(problem.log).era

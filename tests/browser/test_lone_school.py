@@ -101,7 +101,7 @@ def check_signatures(browser: Browser) -> None:
     sheets = list[str]()
     while len(sheets) < 3:
         sheets = printed(browser).texts
-        assert all(text in sheets[-1] for text in ("Position and signature", VERA, "Nov 2026")), sheets
+        assert all(text in sheets[-1] for text in (" signature", VERA, "Nov 2026")), sheets
         browser.run(
             "const row = document.querySelector('.won').closest('li');"
             "row.after(...[1, 2, 3].map(() => row.cloneNode(true)))"

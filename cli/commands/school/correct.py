@@ -31,6 +31,7 @@ from cli.wording.results import answer_of
 from ledger.records.record import Record
 from pledger.errors import Undone
 from pledger.i18n import headings, say, say_label
+from pledger.spoken import spoken
 from pledger.workspace.recording.corrections import (
     DEFAULT_REASON,
     REASONS,
@@ -180,8 +181,9 @@ def _preview(session: Session, corrections: Sequence[Correction]) -> Table:
 
 def _preview_rows(session: Session, correction: Correction) -> list[list[str]]:
     """Return the changes for the old record's pupil, and the new records for another pupil."""
+    kind = spoken("title", correction.old.kind)
     rows = [
-        [say_label(correction.label), _local_id_of(session, correction.old), correction.old.kind, *row]
+        [say_label(correction.label), _local_id_of(session, correction.old), kind, *row]
         for row in _changes(correction)
     ]
     entered = [record for record in correction.new if record.pseudonym != correction.old.pseudonym]
@@ -189,7 +191,7 @@ def _preview_rows(session: Session, correction: Correction) -> list[list[str]]:
         [
             say_label(correction.label),
             _local_id_of(session, record),
-            record.kind,
+            spoken("title", record.kind),
             "",
             "",
             _fields_text(record.fields),

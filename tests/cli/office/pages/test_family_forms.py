@@ -73,7 +73,7 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> 
     with unlocked_office(colleague.home) as office:
         office.follow("Confirm a request")
         text = office.press("Show it", waiting=number)
-        assert "Сказкина Алёна" in text and "entered for the wrong child: Final mark or exam result" in text
+        assert "Сказкина Алёна" in text and "entered for the wrong person: Final mark or exam result" in text
         assert "Confirmed." in office.press("Confirm")
         office.follow("Confirm a request")
         assert "no request with this number is waiting" in office.press("Show it", waiting=number)
