@@ -122,9 +122,10 @@ def test_two_of_the_school_uncover_nothing_by_destroying_the_leaving(border: Bor
 def test_saved_files_name_no_later_club(border: Border, reason: str) -> None:
     win = border.win("After", 1)
     first = save(border.parent)
+    proven_at_first = proven_in(border.school, first)
     border.leave(2)
     withdrawal = border.enter("sport_award", "coach", issuer="club", supersedes=win.hash, reason_code=reason)
     second = save(border.parent)
     assert win.owner_part.hex().encode() in first
     assert not any(hidden.owner_part.hex().encode() in second for hidden in (win, withdrawal))
-    assert proven_in(border.school, first) - proven_in(border.school, second) == {win.hash}
+    assert proven_at_first - proven_in(border.school, second) == {win.hash}
