@@ -20,8 +20,8 @@ from ledger.entry import RECORDS_MAX
 from pledger.protocol.messages import Procedure
 from pledger.protocol.signed_request import Asker, ask_staff
 
-HELD_MAX = 16_384
-"""Most hashes in a question for copies. Twelve school years give a pupil about a thousand records."""
+HELD_MAX = codec.ITEMS_MAX
+"""Most hashes in a question for copies. If a computer holds more, the node sends the rest again."""
 
 
 class LatestQuestion(MapForm, frozen=True):
@@ -87,7 +87,7 @@ def ask_copies(school: str, pseudonym: bytes, held: Iterable[bytes], asker: Aske
 
     The family can see that the records were read.
     """
-    arguments = {"school": school, "pseudonym": pseudonym, "held": sorted(held)}
+    arguments = {"school": school, "pseudonym": pseudonym, "held": sorted(held)[:HELD_MAX]}
     return codec.typed(Copies, (yield from ask_staff("copies", arguments, asker)), "copies")
 
 

@@ -49,6 +49,7 @@ from ledger.rules import violation
 from ledger.schema.record_types import RecordSchema, is_misfiled
 from ledger.schema.vocabulary import Scope
 from ledger.sentence import Sentence
+from node.records.intake.portfolio_limit import with_limit
 from node.records.intake.pupils import Pupils, StoredPupil
 from node.records.store.access_log import PendingUnder
 from node.records.store.datakeys import KeyStore
@@ -321,7 +322,7 @@ class Admission:
             if not breaches:
                 pupil.add(tag, record)
             judged.append((record, breaches))
-        return judged, changed
+        return with_limit(judged, changed), changed
 
     def _writer_of(self, records: Sequence[Record], author: Author) -> RecordAuthor:
         """Return an author's rights. For a feed, look up who has signed the records that it replaces."""

@@ -34,6 +34,7 @@ from ledger.records.portfolio import (
 )
 from ledger.records.record import SALT_BYTES, Record, parse_record
 from ledger.records.requests import KEY_KIND
+from ledger.schema.program_kinds import PAPERWORK
 from ledger.schema.record_types import RecordSchema
 from node.records.store.datakeys import KeyStore
 from node.records.store.moved_records import MovedRecords, StoredRecord
@@ -42,6 +43,8 @@ from node.records.store.records import BodyStore
 
 DISPLACED_MAX = 64
 """Most displaced records that a row lists. With more, the row says only that there are many."""
+NOT_RESULTS = frozenset(("enrolment", "transfer", *PAPERWORK))
+"""All other kinds are marks and achievements."""
 LISTED_KINDS = (KEY_KIND, "enrolment")
 LISTED_MAX = 32
 """Most records of `LISTED_KINDS` that a row lists. Eleven school years with three slips have some twenty."""
@@ -77,6 +80,8 @@ class Pupils:
         """Identity tags of the records that were given to `read`, by record hash."""
         self._held: set[bytes] = set()
         """The identity tags for which a record is stored."""
+        self.sizes: dict[bytes, int] = {}
+        """The number of stored records under the tag of each pupil for whom `read` has met a result."""
 
     def read(self, records: Iterable[Record]) -> None:
         """Load the summaries of these records' pupils, and which facts are stored, in a few queries."""
@@ -84,6 +89,8 @@ class Pupils:
         if not new:
             return
         self._read_pupils({record.pseudonym for record in new})
+        tags = {self[record.pseudonym].tag for record in new if record.kind not in NOT_RESULTS}
+        self.sizes |= self._bodies.portfolios.sizes(tags - self.sizes.keys())
         identity_tags = {record.hash: self._identity_tag(record) for record in new}
         self._held |= self._bodies.portfolios.held(
             (self[record.pseudonym].tag, identity_tags[record.hash]) for record in new
@@ -335,6 +342,11 @@ class StoredPupil:
             self._list(record)
         self._noted = []
         return self._portfolio
+
+    @property
+    def size_bound(self) -> int:
+        """An upper bound for the number of the pupil's records, if `Pupils.read` has met a result."""
+        return self._pupils.sizes.get(self.tag, 0) + len(self._taken)
 
     @property
     def has_summary(self) -> bool:

@@ -30,6 +30,8 @@ _PAIRS = (
 long."""
 _IS_PAIR = f"pseudonym = substr(?1, at, {TAG_BYTES}) AND identity = substr(?1, at + {TAG_BYTES}, {TAG_BYTES})"
 _HELD = f"{_PAIRS} SELECT identity FROM pair CROSS JOIN portfolio WHERE {_IS_PAIR}"
+_SIZES = "SELECT column1, (SELECT count(*) FROM portfolio WHERE pseudonym = column1)"
+"""With GROUP BY, SQLite takes longer for each row."""
 _HELD_BODIES = (
     f"{_PAIRS} SELECT identity, data_key, sealed FROM pair CROSS JOIN portfolio CROSS JOIN record "
     f"WHERE {_IS_PAIR} AND record.place = portfolio.place"
@@ -162,6 +164,14 @@ class PortfolioIndex:
             "SELECT count(*), max(place) FROM portfolio WHERE pseudonym = ?", (pseudonym_tag,)
         )
         return count, last or 0
+
+    def sizes(self, pseudonym_tags: Set[bytes]) -> dict[bytes, int]:
+        """Return the number of stored records under each tag, including corrected and withdrawn records."""
+        sizes = dict[bytes, int]()
+        for marks, tags in batches(sorted(pseudonym_tags)):
+            rows = marks.replace("?", "(?)")
+            sizes.update(self._database.rows(f"{_SIZES} FROM (VALUES {rows}) AS tags", tags))
+        return sizes
 
     def pseudonyms_among(self, pseudonym_tags: Iterable[bytes]) -> list[bytes]:
         """Return the subset of ``pseudonym_tags`` (keyed hashes of pupils) with any stored record."""

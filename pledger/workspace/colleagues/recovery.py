@@ -62,6 +62,8 @@ class _Round:
         found = dict[bytes, tuple[bytes, Record]]()
         for owner_part, shown_part, entry_id, _ in copies.records:
             record = parse_record(owner_part, shown_part)
+            if record.hash in held:  # see `pledger.protocol.recovery.HELD_MAX`
+                continue
             if entry_id not in self.entries:
                 self.entries[entry_id] = fetch_entry(session, entry_id, record)
             if record.pseudonym != pseudonym:

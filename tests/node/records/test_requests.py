@@ -155,7 +155,9 @@ def test_a_check_writes_nothing(local: LocalAgency) -> None:
 
 @pytest.mark.slow
 def test_a_check_of_the_full_4096_records_and_more_is_answered(local: LocalAgency) -> None:
-    asked = [mark("anna", f"s{number}", number=number) for number in range(4100)]
+    pupils = ("anna", "vera", "gleb")
+    local.take(*map(local.agency.enrol, pupils[1:]))
+    asked = [mark(pupils[number % 3], f"s{number}", number=number) for number in range(4100)]
     verdicts = local.person().check(*asked)
     assert isinstance(verdicts, list)
     assert [verdict.word for verdict in verdicts] == ["new"] * 4100

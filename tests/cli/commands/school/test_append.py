@@ -113,7 +113,8 @@ def test_a_bad_line_is_named_and_nothing_is_signed(clerk: Clerk, nodes: Nodes) -
 
 
 def test_lines_for_two_entries_are_all_checked_before_the_first_is_signed(clerk: Clerk) -> None:
-    lines = [line(f"Contest {number}") for number in range(RECORDS_MAX + 1)]
+    pupils = ("7a-01", "7a-02", "7b-01")
+    lines = [line(f"Contest {number}", pupil=pupils[number % 3]) for number in range(RECORDS_MAX + 1)]
     [refusal] = pipe(clerk, [*lines, line(date="2027-06-01")], code=4)["refused"]
     assert (refusal["row"], refusal["code"]) == (len(lines) + 1, "record.date")
     leaving = {"pupil": "7a-01", "kind": "transfer", "fields": {"exit_type": "other", "date": "2026-11-01"}}
@@ -139,3 +140,10 @@ def test_a_portfolio_is_in_the_order_of_terms_and_subjects(clerk: Clerk) -> None
     shown = clerk.type("portfolio", "7a-01").stdout
     places = [shown.index(f"quarter {term[1]}, {subject}") for term, subject in marks]
     assert places == sorted(places) and shown.count("Final mark") == 1
+
+
+def test_a_faulty_export_for_one_pupil_is_refused_and_the_portfolio_stays_readable(clerk: Clerk) -> None:
+    before = clerk.ask("portfolio", "7a-01")["records"]
+    refused = pipe(clerk, [line(f"Contest {number}") for number in range(4100)], code=4)["refused"]
+    assert {refusal["code"] for refusal in refused} == {"record.too_many"}
+    assert clerk.ask("portfolio", "7a-01")["records"] == before
