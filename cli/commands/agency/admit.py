@@ -132,8 +132,9 @@ def _staff_steps(config: Config, invitation: Invitation) -> list[Step]:
             as_typed(["pledger", "join", str(invitation), *school, *home]),
         ),
         (
-            say("You grant the rights"),
-            f"pledger admit CODE --role {FIRST_ROLE} --until {until}{dir_words(config.directory)}",
+            say("You grant the rights. TITLE is the organisation's name; leave --title out for later staff"),
+            f'pledger admit CODE --role {FIRST_ROLE} --until {until} --title "TITLE"'
+            + dir_words(config.directory),
         ),
     ]
 

@@ -67,9 +67,12 @@ def test_on_one_machine_a_clerk_a_second_and_a_third_agency_join(
     founder.serve(nodes)
     join, admit = printed(founder, "staff")
     code = follow(founder, join, {"SCHOOL": "school-7", "FOLDER": "head"})
-    follow(founder, admit, {"CODE": code}, "yes")
+    follow(founder, admit, {"CODE": code, "TITLE": "School 7"}, "yes")
+    join, admit = printed(founder, "staff", "--school", "new-school")
+    known = {"CODE": follow(founder, join, {"FOLDER": "new"}), "TITLE": "New School"}
+    founder.say(*(known.get(word, word) for word in shlex.split(admit)[1:]), "--yes")  # without a terminal
     at_rest(nodes)  # a workspace reads the published log
-    assert len(founder.ask("staff", "list")["staff"]) == 2
+    assert len(founder.ask("staff", "list")["staff"]) == 3
 
     second, known = NewUser(founder.home), dict[str, object](NAME="sport", FOLDER="sport")
     join, recovery, admit, accept, run = printed(founder, "agency")
