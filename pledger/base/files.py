@@ -103,31 +103,27 @@ def _mode_of(path: Path) -> int | None:
 def create_file(path: Path, data: bytes) -> None:
     """Write a new file, which is safe on disk on return.
 
+    First an empty file is created, and then replaced by the complete file. A hard link would need only a
+    single step, but the sticks for recovery keys often have the file system FAT, which has no links. After a
+    crash between the two steps an empty file is left, see `check_not_empty`.
     Raise `Conflict` if ``path`` exists, and `StoreError` if the disk fails.
     """
-    create_files({path: data})
-
-
-def create_files(files: Mapping[Path, bytes]) -> None:
-    """Write several new files in the same folder: all files, or none. On return they are safe on disk.
-
-    For each name, first an empty file is created, and then replaced by the complete file. A hard link would
-    need only a single step, but the sticks for recovery keys often have the file system FAT, which has no
-    links. After a crash between the two steps an empty file is left. No reader accepts an empty file as keys.
-    Raise the same errors as `create_file`.
-    """
-    created: list[Path] = []
+    with disk_errors(path):
+        reserve_name(path)
     try:
-        for path, data in files.items():
-            with disk_errors(path):
-                reserve_name(path)
-                created.append(path)
-                _write(path, data, PRIVATE_MODE)
-        sync_folders(files)
+        replace_file(path, data)
     except BaseException:
-        for path in created:
-            system.remove(path)
+        system.remove(path)
         raise
+
+
+def check_not_empty(path: Path) -> None:
+    """Raise `Conflict` with advice for the empty file that an interrupted `create_file` leaves."""
+    if is_file(path) and path.stat().st_size == 0:
+        raise Conflict(
+            "{path} is empty. If an interrupted command has left it, delete it and type that command again",
+            path,
+        )
 
 
 def reserve_name(path: Path) -> None:
@@ -136,6 +132,7 @@ def reserve_name(path: Path) -> None:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, PRIVATE_MODE), "wb") as file:
             system.give_to_owner(file.fileno(), path.parent)
     except FileExistsError:
+        check_not_empty(path)
         raise Conflict(
             "{path} already exists and will not be overwritten: choose another name", path
         ) from None

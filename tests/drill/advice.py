@@ -10,6 +10,7 @@ import click
 
 from cli.main import pledger
 
+EMPTY_FILE = re.compile(r"(\S+) is empty\. If an interrupted command has left it, delete it")
 _START = re.compile(r"\b(?:pledger|systemctl|certbot|rm -r|install -D) ")
 _SHELL = re.compile(
     r"systemctl \w+(?: --now)? \S+@\w+|certbot renew|(?:rm -r|install -D(?: -\w \d+)+)(?: /\S+\w)+"

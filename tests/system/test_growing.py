@@ -131,7 +131,7 @@ def test_a_ledger_grows_from_one_agency_to_four(operators: list[Operator], tmp_p
     assert district.ask("admit", code, recovery, "--yes")["is_in_force"]
     assert sport.ask("join", "--wait", "--yes", "--recovery-code", recovery)["is_admitted"]
     nodes.append(sport.run_node())
-    assert "has been used" in district.fail("admit", code, "--yes")
+    assert "is already admitted" in district.fail("admit", code, "--yes")
     at_rest(nodes)
 
     second = sport.ask("invite")["invitation"]

@@ -46,7 +46,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import ask_new_passphrase, check_wanted, take_passphrase
 from ledger.origin import Place
-from node.admin.folder.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
+from node.admin.folder.agency import PUBLIC_FILE, plan_agency, public_value
 from node.admin.folder.cards import (
     CardChanges,
     apply_card,
@@ -57,10 +57,12 @@ from node.admin.folder.cards import (
 )
 from node.admin.folder.foreign_cards import find_foreign_cards
 from node.admin.folder.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
+from node.admin.folder.setup import ChosenPassphrases, make_agency
 from node.directory.config import load_config
 from node.directory.own_cards import note_own_cards
 from node.directory.rosters import load_rosters
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
+from pledger.base import system
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
     read_passphrase,
@@ -100,8 +102,6 @@ def new(
     root_passphrase_file: Path | None,
 ) -> None:
     """Create an agency: its directory, its configuration, the node's keys and the root key."""
-    if root_key_file is not None:
-        check_new_key_file(root_key_file)
     plan = plan_agency(
         directory,
         ledger=ledger,
@@ -111,12 +111,17 @@ def new(
         listen=listen,
         root_key_file=root_key_file,
     )
-    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True, option=NODE_PASSPHRASE_OPTION)
-    root_passphrase = take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True)
-    made = apply_agency(plan, passphrase, root_passphrase)
-    is_on_server = made.is_root_key_on_server
+
+    def ask_passphrases() -> ChosenPassphrases:
+        return ChosenPassphrases(
+            node=take_passphrase(passphrase_file, NODE_KEYS, is_new=True, option=NODE_PASSPHRASE_OPTION),
+            root=take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True),
+        )
+
+    public = make_agency(plan, ask_passphrases)
+    is_on_server = system.is_on_one_disk(plan.root_key_file, directory)
     output.show(
-        public_value(made.public) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
+        public_value(public) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
         f"created agency {agency} in {directory}",
         f"  the root key is {plan.root_key_file}: keep it and its passphrase away from the server, "
         "in two copies",

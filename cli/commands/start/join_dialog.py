@@ -34,7 +34,7 @@ from node.admin.folder.keys import RootKey, make_recovery_key, read_recovery_key
 from node.admin.membership import joining
 from node.admin.membership.joining import InvitedLedger
 from node.directory.config import Config, load_config
-from pledger.base.files import is_present
+from pledger.base.files import check_not_empty, is_present
 from pledger.base.keyfile import RECOVERY, read_passphrase
 from pledger.errors import Undone, Usage
 from pledger.i18n import say
@@ -96,6 +96,7 @@ def join_as_recovery_holder(
         say("the recovery key in {path}", path),
         is_root=True,
     )
+    check_not_empty(path)
     if not is_present(path):
         check_new_key_file(path)
         make_recovery_key(path, take(is_new=True), read_passphrase(os.environ), options.directory)
@@ -130,7 +131,7 @@ def _resume(typed: Invitation | None, options: AgencyOptions) -> InvitedLedger:
     """
     unfinished = setup.read_unfinished(options.directory)
     if unfinished is None or not unfinished.invitation:
-        raise Usage("{directory} already contains an agency: choose another --dir", options.directory)
+        raise setup.finished_error(options.directory)
     check_same_agency(options, load_config(options.directory))
     first = parse_invitation(unfinished.invitation)
     if typed is not None and typed.ledger_id != first.ledger_id:

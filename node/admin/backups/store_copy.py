@@ -3,6 +3,9 @@
 The node must not run. A transaction on the old and the new databases keeps all other processes out, until all
 rows are copied, read back and compared. Then the rollback guard and ``node.toml`` name the new place. After
 that, the old databases can never continue in their era (`node.store.lease`).
+
+An interrupted copy can be repeated. Rows that it has left are kept if they equal the node's, and no row is
+ever overwritten.
 """
 
 from __future__ import annotations
@@ -21,30 +24,40 @@ from node.api.listen_address import bind
 from node.directory.config import FILE_BYTES_MAX, FILE_NAME, Config, parse_config, with_stores
 from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import lease, rollback_guard
-from node.store.connect import open_database
+from node.store.connect import is_begun, open_database
 from node.store.database import Database, Row, Schema
 from node.store.lease import Lease
+from pledger.base import system
 from pledger.base.files import read_file, replace_file
 
 
 def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) -> int:
     """Copy both databases to these addresses; return the number of rows. An empty address means a file.
 
-    Raise `Conflict` if there is data already, and `StoreError` if the node runs, or last ran elsewhere. After
-    an error the node can continue with the old databases.
+    Return 0 if an interrupted copy had done all but change ``node.toml``. Raise `Conflict` if there is other
+    data already, and `StoreError` if the node runs, or last ran elsewhere. After an error the node can
+    continue with the old databases.
     """
     path = config.directory / FILE_NAME
     text = with_stores(read_file(path, bytes_max=FILE_BYTES_MAX).decode(), log_store, key_store)
     moved = parse_config(text.encode(), config.directory)
     record = rollback_guard.read(config.data)
     host = socket.gethostname()
-    if record is None or (record.host, record.path) != config.database_location(host):
-        raise StoreError(
-            "{path}: this is not the database that the node last used on this machine", config.log_database
-        )
     if config.log_database == moved.log_database or config.keys_database == moved.keys_database:
         raise Conflict(
-            "{path}: the node already uses this database, so there is nothing to copy", config.log_database
+            "the node already uses {path}, so there is nothing to copy. For the next step, type: pledger "
+            "node doctor --dir {dir}",
+            path=moved.log_database if config.log_database == moved.log_database else moved.keys_database,
+            dir=system.as_typed([str(config.directory)]),
+        )
+    where = moved.database_location(host)
+    last_used = record and (record.host, record.path)
+    if last_used == where != config.database_location(host) and is_begun(moved.keys_database):
+        replace_file(path, text.encode())
+        return 0
+    if record is None or last_used != config.database_location(host):
+        raise StoreError(
+            "{path}: this is not the database that the node last used on this machine", config.log_database
         )
     with bind(config.host, config.port), ExitStack() as stack:
         new = _open_both(stack, (moved.log_database, moved.keys_database))  # first, because it may fail
@@ -63,7 +76,6 @@ def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) 
 
         rows = sum(copy_rows(*pair, report_progress) for pair in zip(old, new, strict=True))
         identifier = lease.identifier(new[0])
-    where = moved.database_location(host)
     rollback_guard.write(config.data, replace(record, database=identifier, host=where[0], path=where[1]))
     try:
         replace_file(path, text.encode())
@@ -97,28 +109,37 @@ def _open_both(stack: ExitStack, places: Sequence[Path | str]) -> list[Database]
 
 
 def copy_rows(old: Database, new: Database, step: Progress) -> int:
-    """Copy all rows of all tables and read them back; return the number of rows."""
+    """Copy all rows of all tables and read them back; return the number of rows.
+
+    A table of ``new`` that has rows already is only compared.
+    """
+    new.write("DELETE FROM lease")  # differs in each copy
     copied = 0
     old_tables = old.tables()
     for table in new.tables():
         if table not in old_tables:  # a database that is not upgraded yet may have fewer tables and columns
             continue
         columns = old_tables[table]
-        if new.row(f"SELECT 1 FROM {table} LIMIT 1") is not None:
-            raise Conflict(
-                "{path}: this database already contains a node's data: give an empty database", new.path
-            )
+        is_filled = new.row(f"SELECT 1 FROM {table} LIMIT 1") is not None
         names = ", ".join(columns)
         marks = ", ".join("?" * len(columns))
         [(total,)] = old.rows(f"SELECT count(*) FROM {table}")
         done = written = read_back = 0
         for page in old.pages(f"SELECT {names} FROM {table}"):
-            new.write_many(f"INSERT INTO {table} ({names}) VALUES ({marks})", page)
+            if not is_filled:
+                new.write_many(f"INSERT INTO {table} ({names}) VALUES ({marks})", page)
             written += _checksum(page)
             step(table, done := done + len(page), total)
         for page in new.pages(f"SELECT {names} FROM {table}"):
             read_back += _checksum(page)
             step(table, total, total)
+        if read_back != written and is_filled:
+            raise Conflict(
+                "{path}: this database already contains a node's data: give an empty database. If an "
+                "interrupted copy has left the data, delete both target databases (on a server, create them "
+                "again), and type the command again",
+                new.path,
+            )
         if read_back != written:
             raise StoreError(
                 "{path}: the copy of the table {table} differs from the original", path=new.path, table=table

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from unicodedata import normalize
 
-from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Malformed, StoreError
 from ledger.governance.names import check_title
 from ledger.governance.roster import check_url
@@ -22,15 +21,15 @@ from node.admin.folder.keys import make_keys, same_passphrase_error
 from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
 from node.service.folder import ROOT_KEY_FILE
-from pledger.base import keyfile, system
+from pledger.base import keyfile
 from pledger.base.files import (
-    create_file,
     format_toml,
     is_file,
     is_folder,
     is_present,
     make_folder,
     read_file,
+    replace_file,
 )
 from pledger.base.keyfile import ROOT, write_key_file
 from pledger.client.networks import Network
@@ -78,14 +77,6 @@ class AgencyPlan:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NewAgency:
-    """The public data of an agency that was just made."""
-
-    public: PublicFile
-    is_root_key_on_server: bool
-
-
 def plan_agency(
     directory: Path,
     *,
@@ -104,8 +95,6 @@ def plan_agency(
     check_name(agency, "agency")
     check_name(ledger, "ledger")
     check_title(title)
-    if is_present(directory / FILE_NAME):
-        raise Usage("{directory} already contains an agency: choose another --dir", directory)
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
     )
@@ -169,17 +158,8 @@ def id_from(title: str) -> str:
     return "-".join(words)[:ID_CHARS_MAX].rstrip("-")
 
 
-def apply_agency(plan: AgencyPlan, passphrase: str, root_passphrase: str) -> NewAgency:
-    """Write the keys, the public file and the settings of a new agency; raise as `write_agency` does."""
-    public = write_agency(plan, os.urandom(SEED_BYTES), passphrase, root_passphrase)
-    create_file(plan.directory / FILE_NAME, plan.config_text.encode())
-    return NewAgency(
-        public=public, is_root_key_on_server=system.is_on_one_disk(plan.root_key_file, plan.directory)
-    )
-
-
-def write_agency(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase: str) -> PublicFile:
-    """Write the keys and the public file of a new agency whose root key has the seed ``root``.
+def write_keys(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase: str) -> None:
+    """Write the keys of a new agency whose root key has the seed ``root``.
 
     Raises `Usage` if the two passphrases are the same.
     """
@@ -190,9 +170,13 @@ def write_agency(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase
         plan.root_key_file, plan.agency, {ROOT: root}, root_passphrase, os.urandom, cost=keyfile.OFFLINE
     )
     make_keys(plan.directory, plan.agency, passphrase)
-    public = plan.public_file(SigningKey(root).public_key)
+
+
+def write_public_file(plan: AgencyPlan, root_key: bytes) -> PublicFile:
+    """Write the ``agency.json`` of a new agency with this public root key, and return its content."""
+    public = plan.public_file(root_key)
     text = json.dumps(public_value(public), indent=1)
-    create_file(plan.directory / PUBLIC_FILE, f"{text}\n".encode())
+    replace_file(plan.directory / PUBLIC_FILE, f"{text}\n".encode())
     return public
 
 

@@ -208,7 +208,11 @@ def next_card(before: PlacedCard, made: Mapping[str, bytes], changes: CardChange
         void_from={} if changes.void_from is None else dict.fromkeys(dropped, changes.void_from),
     )
     if replace(following, number=old.number, prev=old.prev, void_from=old.void_from) == old:
-        raise Usage("nothing would change: give --rotate, --add-registrar, --drop-registrar or --url")
+        raise Usage(
+            "nothing would change: give --rotate, --add-registrar, --drop-registrar or a new --url. If you "
+            "have typed this command before, its card is in force: for the next step, type: pledger node "
+            "doctor"
+        )
     _check_limits(following)
     return following
 

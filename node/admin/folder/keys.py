@@ -20,7 +20,7 @@ from node.own_log.keyring import needed_keys
 from node.service.agency_files import published_keys
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
-from pledger.base.files import is_file, make_folder
+from pledger.base.files import is_file, make_folder, staged
 from pledger.base.keyfile import (
     MASTER,
     RECOVERY,
@@ -200,7 +200,8 @@ def apply_rotation(rotation: Rotation, passphrase: str | None) -> None:
     for change in rotation.changes:
         assert passphrase is not None
         if change.path.match(REGISTRAR_KEY_FILE) and not is_file(change.path):
-            write_key_file(change.path, REGISTRAR, change.added, passphrase, os.urandom)
+            with staged(change.path.parent, change.path.name) as stage:
+                write_key_file(stage / change.path.name, REGISTRAR, change.added, passphrase, os.urandom)
         else:
             change_key_file(change.path, change.added, change.retired, passphrase, os.urandom)
 

@@ -8,7 +8,7 @@ key is ever deleted, and `SETUP_FILE` only marks that the remaining steps are un
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,11 +16,11 @@ from pathlib import Path
 from ledger import codec
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Malformed
-from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, write_agency
+from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, PublicFile, write_keys, write_public_file
 from node.admin.folder.keys import RootKey
-from node.directory.config import FILE_NAME
+from node.directory.config import FILE_BYTES_MAX, FILE_NAME
 from node.directory.opening_file import OPENING_FILE
-from node.directory.rosters import ROSTER_DIRECTORY
+from node.directory.rosters import ROSTER_DIRECTORY, has_version
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase, stored_passphrase_path
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile, system
@@ -60,7 +60,7 @@ class Unfinished:
     offline_keys: dict[str, bytes]
     """The files of root key and recovery key, each with its public key."""
     invitation: str
-    """The invitation by which the agency joins; empty if the agency founds a ledger."""
+    """The invitation by which the agency joins; empty if the agency founds a ledger, or has none yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,7 +80,7 @@ class NewKeys:
 
 
 def read_unfinished(directory: Path) -> Unfinished | None:
-    """Return what an unfinished ``init`` or ``join`` has noted in a directory; None if there is none."""
+    """Return what an unfinished setup has noted in a directory; None if there is none."""
     path = directory / SETUP_FILE
     if not is_file(path):
         return None
@@ -129,7 +129,7 @@ def make_new_keys(
     replace_file(directory / SETUP_FILE, codec.dump_json(unfinished))
     node_passphrase = chosen.node or stored or _store_new_passphrase(directory)
     root_passphrase = chosen.root or new_passphrase()
-    write_agency(plan, seeds[plan.root_key_file], node_passphrase, root_passphrase)
+    write_keys(plan, seeds[plan.root_key_file], node_passphrase, root_passphrase)
     printed = {} if chosen.root else {say("Root key, {path}", plan.root_key_file): root_passphrase}
     if recovery_key_file is not None:
         passphrase = new_passphrase()
@@ -154,6 +154,44 @@ def begin(plan: AgencyPlan) -> None:
 def finish(directory: Path) -> None:
     """Mark an agency's setup as complete, by deleting `SETUP_FILE`."""
     remove_files(directory / SETUP_FILE)
+
+
+def make_agency(plan: AgencyPlan, ask_passphrases: Callable[[], ChosenPassphrases]) -> PublicFile:
+    """Set up an agency that is in no ledger yet, or finish an interrupted attempt with the same plan.
+
+    The operator sends the public file away, so that file appears only when the keys are final.
+    """
+    directory = plan.directory
+    if not is_begun(directory):
+        check_place(directory, [plan.root_key_file])
+        make_new_keys(plan, ask_passphrases(), recovery_key_file=None, invitation="")
+        begin(plan)
+    unfinished = read_unfinished(directory)
+    if unfinished is None or unfinished.invitation or has_version(directory, 1):
+        raise finished_error(directory)
+    root_key = unfinished.offline_keys.get(str(plan.root_key_file.resolve()))
+    if (
+        root_key is None
+        or read_file(directory / FILE_NAME, bytes_max=FILE_BYTES_MAX) != plan.config_text.encode()
+    ):
+        raise Usage(
+            "an interrupted command began to set up {directory} with other options: type that command again, "
+            "or choose another --dir",
+            directory,
+        )
+    public = write_public_file(plan, root_key)
+    finish(directory)
+    return public
+
+
+def finished_error(directory: Path) -> Usage:
+    """Return the error for a setup in a directory that already holds an agency."""
+    return Usage(
+        "{directory} already contains an agency. For its next step, type: pledger node doctor --dir {dir}. "
+        "For another agency, choose another --dir",
+        directory=directory,
+        dir=system.as_typed([str(directory)]),
+    )
 
 
 def new_passphrase() -> str:

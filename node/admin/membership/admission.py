@@ -283,6 +283,10 @@ def _new_members(rosters: Sequence[Roster], requests: Sequence[JoinRequest]) -> 
     members = members_of(rosters)
     for request in requests:
         if isinstance(applicant := request.applicant, NewMember):
+            if rosters[-1].agencies.get(applicant.agency) == request.key:
+                raise Conflict(
+                    "{agency} is already admitted: tell it to finish with pledger join", applicant.agency
+                )
             if applicant.agency in members:
                 raise Conflict(
                     "the agency id {agency} is already taken: either the request {code} has been used, or "

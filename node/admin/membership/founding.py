@@ -14,7 +14,7 @@ from typing import Any
 
 from ledger.schema.vocabulary import Scope
 from node.admin.folder import setup
-from node.admin.folder.agency import AgencyPlan
+from node.admin.folder.agency import AgencyPlan, write_public_file
 from node.admin.folder.setup import ChosenPassphrases
 from node.admin.membership.roster_drafts import DraftChanges, first_roster
 from node.admin.membership.roster_votes import apply_install, plan_install, vote_as_agency
@@ -73,7 +73,7 @@ def found_ledger(
     keys = setup.make_new_keys(plan, chosen, recovery_key_file=recovery_key_file, invitation="")
     config = parse_config(plan.config_text.encode(), plan.directory)
     changes = DraftChanges(
-        public=[plan.public_file(keys.root.signer.public_key)],
+        public=[write_public_file(plan, keys.root.signer.public_key)],
         record_schema=record_schema,
         recovery_key=keys.recovery_key,
         last_write_day=None,

@@ -18,7 +18,7 @@ from ledger.governance.roster import Roster, members_of
 from ledger.log.layout import RosterPath, read_file
 from ledger.schema.vocabulary import shape_of
 from node.admin.folder import setup
-from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, read_public_files
+from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, read_public_files, write_public_file
 from node.admin.folder.keys import RootKey
 from node.admin.folder.setup import ChosenPassphrases
 from node.admin.membership.roster_drafts import check_recovery_handover
@@ -107,6 +107,7 @@ def begin_agency(plan: AgencyPlan, ledger: InvitedLedger, chosen: ChosenPassphra
     if is_on_loopback(plan.url) and not is_on_loopback(ledger.invitation.url):
         raise Usage("the other agencies cannot reach {url}: name this node's address with --url", plan.url)
     keys = setup.make_new_keys(plan, chosen, recovery_key_file=None, invitation=str(ledger.invitation))
+    write_public_file(plan, keys.root.signer.public_key)
     setup.begin(plan)
     return keys.root
 

@@ -180,7 +180,7 @@ def install_opening(config: Config, signed: SignedRepair, *, copies: CopyCheck) 
     if origin.era <= newest:
         raise Usage(
             "this node already has era {newest} of {agency}, so the opening entry for era {era} is out of "
-            "date",
+            "date, or was posted before. For the next step, type: pledger node doctor",
             newest=newest,
             agency=config.agency,
             era=origin.era,

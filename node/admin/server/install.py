@@ -37,11 +37,13 @@ from pledger.base.files import (
     copy_file,
     create_file,
     disk_errors,
+    hash_file,
     is_file,
     is_folder,
     is_present,
     make_folder,
     replace_file,
+    staged,
 )
 from pledger.base.keyfile import check_new_passphrase, read_key_file
 from pledger.errors import Usage
@@ -287,12 +289,11 @@ def plan_install(server: ServerPlan, ask_passphrase: Callable[[], str]) -> list[
 def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[InstallStep]:
     """Return the step that writes ``text`` to a world-readable file, or no step if the file already has it.
 
-    With ``keep_old`` the previous content is saved as NAME.old.
+    With ``keep_old`` the previous content is saved first, see `_name_for_copy`.
     """
-    old = path.with_name(f"{path.name}.old")
 
-    def write() -> None:
-        if keep_old and is_present(path):
+    def write(old: Path | None = None) -> None:
+        if old is not None:
             copy_file(path, old)
         make_folder(path.parent, mode=0o755)
         replace_file(path, text.encode(), mode=PUBLIC_MODE)
@@ -302,9 +303,20 @@ def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Install
             return [InstallStep(f"write {path}", write)]
         if path.read_bytes() == text.encode():
             return []
-    return [
-        InstallStep(f"replace {path}, and keep it as {old.name}" if keep_old else f"replace {path}", write)
-    ]
+    if not keep_old:
+        return [InstallStep(f"replace {path}", write)]
+    old = _name_for_copy(path)
+    return [InstallStep(f"replace {path}, and keep it as {old.name}", partial(write, old))]
+
+
+def _name_for_copy(path: Path) -> Path:
+    """Return the first of NAME.old, NAME.2.old, NAME.3.old... that is free or has the file's content."""
+    copy = path.with_name(f"{path.name}.old")
+    number = 1
+    while is_present(copy) and hash_file(copy) != hash_file(path):
+        number += 1
+        copy = path.with_name(f"{path.name}.{number}.old")
+    return copy
 
 
 def units(program: Path, readers_of: str = "") -> dict[str, str]:
@@ -402,10 +414,10 @@ def _passphrase_steps(server: ServerPlan, ask_passphrase: Callable[[], str]) -> 
         check_new_passphrase(passphrase)
 
     def store() -> None:
-        """Write the file, owned by root."""
-        create_file(path, f"{passphrase}\n".encode())
-        with disk_errors(path):
-            system.give_to(path, 0, 0)
+        """Write the file, which appears only when it is complete and owned by root."""
+        with staged(path.parent, path.name) as stage, disk_errors(path):
+            create_file(stage / path.name, f"{passphrase}\n".encode())
+            system.give_to(stage / path.name, 0, 0)
 
     yield InstallStep(f"store the node's passphrase in {path}", store)
 

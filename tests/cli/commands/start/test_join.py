@@ -281,7 +281,7 @@ def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
     code = twin.ask("join", invitation_of(founder), "--agency", "sport", "--url", twin.url)["check_code"]
     founder.say("admit", code, other, "--yes")
     assert "to another root key" in sport.say("join", "--yes", code=4)
-    assert "has been used" in founder.say("admit", code, "--yes", code=4)
+    assert "is already admitted" in founder.say("admit", code, "--yes", code=4)
 
 
 def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:

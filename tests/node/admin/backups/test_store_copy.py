@@ -98,7 +98,7 @@ def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Pos
     before = held(agency)
     with pytest.raises(Conflict, match="already contains a node's data: give an empty database"):
         copy_stores(agency.config(), log, keys, lambda *_: None)
-    with pytest.raises(Conflict, match="already uses this database"):
+    with pytest.raises(Conflict, match="nothing to copy"):
         copy_stores(agency.config(), "", "", lambda *_: None)
     assert held(agency) == before
     copy_stores(agency.config(), other, keys, lambda *_: None)

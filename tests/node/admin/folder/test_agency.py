@@ -9,9 +9,10 @@ import pytest
 
 from ledger.crypto import SigningKey
 from ledger.days import day_number
-from node.admin.folder.agency import PublicFile, apply_agency, plan_agency, read_public_files
+from node.admin.folder.agency import PublicFile, plan_agency, read_public_files
 from node.admin.folder.cards import CardChanges, apply_card, plan_card
 from node.admin.folder.keys import read_root_key
+from node.admin.folder.setup import ChosenPassphrases, make_agency
 from node.admin.membership.roster_drafts import DraftChanges, first_roster
 from node.admin.membership.roster_votes import apply_install, plan_install, vote_as_agency
 from node.directory.config import Config, load_config
@@ -37,7 +38,7 @@ def found(directory: Path) -> Config:
         directory, ledger="region", agency="a", title="Агентство", url=URL, listen=None, root_key_file=None
     )
     assert not files_in(directory)
-    public = apply_agency(plan, PASSPHRASE, ROOT_PASSPHRASE).public
+    public = make_agency(plan, lambda: ChosenPassphrases(node=PASSPHRASE, root=ROOT_PASSPHRASE))
     recovery_key = SigningKey(bytes(32)).public_key
     changes = DraftChanges(
         public=[public], record_schema=None, recovery_key=recovery_key, last_write_day=None
