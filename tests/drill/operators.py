@@ -17,8 +17,8 @@ from dataclasses import dataclass, field
 
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base.keyfile import RECOVERY, ROOT, read_public_keys
-from tests.drill.advice import Advice, Instruction, read_screen
-from tests.drill.program import NEW_PASSPHRASE
+from tests.drill.advice import EMPTY_FILE, Advice, Instruction, read_screen
+from tests.drill.program import NEW_PASSPHRASE, Screen
 from tests.drill.region import INTERVAL_S, Region
 from tests.drill.server import KILLED, Server
 from tests.support.agencies import PASSPHRASE
@@ -33,6 +33,8 @@ LASTING = "the backups are not safe"
 """The only finding that may stay, because the drill's backups lie on the node's own disk."""
 AFTER_THEFT = re.compile("--suspect-from|agency passphrase")
 """The commands in the list after a theft. A person ticks these off, and so types them until they succeed."""
+OF_A_VOTE = re.compile(r"pledger (?:agency (?:new|sign|post)|roster|join --recovery)")
+"""The steps of a vote. The doctor cannot see how far they have got, so a person types a killed step again."""
 ALWAYS = (
     "the folder is lost|address no longer works|older backup was restored|if it does|if they all match"
     "|has granted your key again|once you have rights|if nothing changes|to apply it|to invalidate them"
@@ -370,6 +372,8 @@ class Operators:
                 self.intentions[command] = True
             server.gives_root_key = gives_root_key
             screen = server.type(command)
+            if screen.code == KILLED and OF_A_VOTE.match(command):
+                screen = self._type_again(server, command)
             server.gives_root_key = True
             if screen.code == KILLED:
                 return ""
@@ -384,6 +388,13 @@ class Operators:
         if not screen.code:
             self.intentions.pop(command, None)
         return printed
+
+    def _type_again(self, server: Server, command: str) -> Screen:
+        screen = server.type(command)
+        if empty := EMPTY_FILE.search(screen.text):
+            (self.region.folder / empty[1]).unlink()
+            return server.type(command)
+        return screen
 
     def _clerk_types(self, clerk: Clerk, command: str) -> None:
         if not self.region.district.status().get("is_sequencing"):

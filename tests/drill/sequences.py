@@ -64,6 +64,7 @@ HARMLESS = (
 """The accidents in which the district loses nothing, so that they must pause nothing."""
 ON_POSTGRES = {*HARMLESS, "database_goes_back", "dead_disk", "backup_cut_short"} - {"restore_beside"}
 """The other accidents copy or delete the databases together with the folder."""
+LONG_REMEDIES = (*RESTORES, *ROOT_THEFTS, "stolen_folder")
 GUARD_OPERATIONS = 2
 """The rollback guard is renamed, and then its folder is synced."""
 RESTORE_OPERATIONS = 50
@@ -82,7 +83,7 @@ def draw_sequence(seed: int) -> str:
         possible = _possible(agencies, accidents)
         accident = random.choice([name for name in possible if name in ON_POSTGRES or not has_postgres])
         if accident in KILLS:
-            is_long = accident == "killed_command" and accidents[-1] in (*RESTORES, "stolen_folder")
+            is_long = accident == "killed_command" and accidents[-1] in LONG_REMEDIES
             operations = RESTORE_OPERATIONS if is_long else SIGNING_OPERATIONS
             steps.append(f"{accident}:{random.randrange(operations)}")
         else:
@@ -137,10 +138,10 @@ def _possible(agencies: int, before: Sequence[str]) -> list[str]:
         impossible.update((*RESTORES, *(name for name in SIGNINGS if "snapshot" in name)))
     possible = [accident for accident in ACCIDENTS if accident not in impossible]
     possible += 5 * ["database_goes_back"]  # it stands for two databases in two stores
-    if before and before[-1] in (*RESTORES, *SIGNINGS):
+    if before and before[-1] in (*RESTORES, *SIGNINGS, *ROOT_THEFTS):
         possible += 4 * ["killed_command"] + 2 * ["killed_node"]
-    elif before and before[-1] in ROOT_THEFTS:
-        possible += 2 * ["killed_node"]
+    elif before and before[-1] not in KILLS:
+        possible += 2 * ["killed_command"]
     return possible
 
 

@@ -168,6 +168,7 @@ def test_a_killed_restore_leaves_no_mixture_and_forgets_no_erasure(tmp_path: Pat
         "1 thiefs_card_and_stop",
         "2 stop_and_thiefs_era",
         "3 thiefs_era reboot",
+        "2 thiefs_card killed_command:5",
     ],
 )
 def test_the_advice_leads_back_to_work(sequence: str) -> None:
