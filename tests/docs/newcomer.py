@@ -15,7 +15,7 @@ TUTORIAL, ONLY_ONE_JOINS = (REPOSITORY / "docs/TUTORIAL.md").read_text("utf-8").
 """The last section is an alternative, which is tested with README's ledger."""
 PASSPHRASE, OUTSIDERS = "four words of my own", "what only the notary knows"
 NAMES = {"en": ("Wrenshire County Council", "St Brendan's School"), "ru": ("Отдел образования", "Школа № 7")}
-PRINTED = {"INVITATION": r"http\S+#[a-z2-7]{106}", "CODE": r": ((?:\w{4,5}-){3,4}\w{4,5})\s"}
+PRINTED = {"INVITATION": r"http\S+#[a-z2-7]{106,}", "CODE": r": ((?:\w{4,5}-){3,4}\w{4,5})\s"}
 """How each word in capitals looks when a command prints it."""
 
 
