@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from node.admin.folder.setup import is_begun
 from pledger.base.keyfile import read_public_keys
 from tests.drill.advice import EMPTY_FILE
 from tests.drill.program import Screen
@@ -228,7 +229,7 @@ class Desk:
         """Return the offline keys that anybody may have seen; a new agency first needs its settings."""
         folder = self.region.folder
         paths = [folder / "district.key", folder / "recovery.key"]
-        if (folder / "lyceum/node.toml").exists():
+        if is_begun(folder / "lyceum"):
             paths += (folder / "stick").glob("*.key")
         return {path: set(read_public_keys(path).keys.values()) for path in paths if path.stat().st_size}
 

@@ -132,7 +132,7 @@ def _staff_steps(config: Config, invitation: Invitation) -> list[Step]:
             as_typed(["pledger", "join", str(invitation), *school, *home]),
         ),
         (
-            say("You grant the rights. TITLE is the organisation's name; leave --title out for later staff"),
+            say("You grant the rights. TITLE is the organisation's name, which only its first grant needs"),
             f'pledger admit CODE --role {FIRST_ROLE} --until {until} --title "TITLE"'
             + dir_words(config.directory),
         ),

@@ -17,7 +17,7 @@ from ledger.governance.roster import check_url
 from ledger.json_reader import parse_json
 from ledger.origin import check_name
 from ledger.schema.vocabulary import plain_digits
-from node.admin.folder.keys import make_keys, same_passphrase_error
+from node.admin.folder.keys import make_keys
 from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
 from node.service.folder import ROOT_KEY_FILE
@@ -159,12 +159,7 @@ def id_from(title: str) -> str:
 
 
 def write_keys(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase: str) -> None:
-    """Write the keys of a new agency whose root key has the seed ``root``.
-
-    Raises `Usage` if the two passphrases are the same.
-    """
-    if normalize("NFC", passphrase) == normalize("NFC", root_passphrase):
-        raise same_passphrase_error()
+    """Write the keys of a new agency whose root key has the seed ``root``."""
     make_folder(plan.directory / "keys", mode=0o700)
     write_key_file(
         plan.root_key_file, plan.agency, {ROOT: root}, root_passphrase, os.urandom, cost=keyfile.OFFLINE

@@ -12,12 +12,13 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from unicodedata import normalize
 
 from ledger import codec
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Malformed
 from node.admin.folder.agency import PUBLIC_FILE, AgencyPlan, PublicFile, write_keys, write_public_file
-from node.admin.folder.keys import RootKey
+from node.admin.folder.keys import RootKey, same_passphrase_error
 from node.directory.config import FILE_BYTES_MAX, FILE_NAME
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import ROSTER_DIRECTORY, has_version
@@ -25,6 +26,7 @@ from node.directory.stored_passphrase import read_stored_passphrase, store_passp
 from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile, system
 from pledger.base.files import (
+    create_file,
     is_file,
     is_folder,
     is_present,
@@ -48,8 +50,9 @@ _MADE_FILES = (
     OPENING_FILE,
     f"{ROSTER_DIRECTORY}/1.json",
     f"{ROSTER_DIRECTORY}/1.note",
+    FILE_NAME,
 )
-"""The files that an attempt writes into the directory before ``node.toml``."""
+"""The files that an attempt writes into the directory."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +92,8 @@ def read_unfinished(directory: Path) -> Unfinished | None:
 
 def is_begun(directory: Path) -> bool:
     """Return whether a directory already holds an agency. If so, the keys there are never replaced."""
-    return is_present(directory / FILE_NAME)
+    path = directory / FILE_NAME
+    return is_present(path) and path.stat().st_size > 0  # a kill in `begin` may leave an empty file
 
 
 def offline_key_file(directory: Path, keys_to: Path | None, use: str, name: str) -> Path:
@@ -119,6 +123,9 @@ def make_new_keys(
     seeds = {path: os.urandom(SEED_BYTES) for path in (plan.root_key_file, recovery_key_file) if path}
     check_place(directory, list(seeds))
     stored = None if chosen.node else _stored_passphrase(directory)
+    known = chosen.node or stored
+    if known and chosen.root and normalize("NFC", known) == normalize("NFC", chosen.root):
+        raise same_passphrase_error()
     remove_files(*_leftovers(directory))
     make_folder(directory, mode=0o700)
     unfinished = Unfinished(
@@ -127,7 +134,7 @@ def make_new_keys(
         invitation=invitation,
     )
     replace_file(directory / SETUP_FILE, codec.dump_json(unfinished))
-    node_passphrase = chosen.node or stored or _store_new_passphrase(directory)
+    node_passphrase = known or _store_new_passphrase(directory)
     root_passphrase = chosen.root or new_passphrase()
     write_keys(plan, seeds[plan.root_key_file], node_passphrase, root_passphrase)
     printed = {} if chosen.root else {say("Root key, {path}", plan.root_key_file): root_passphrase}
@@ -148,7 +155,7 @@ def make_new_keys(
 
 def begin(plan: AgencyPlan) -> None:
     """Write ``node.toml``, which marks the directory as an agency's, so that its keys are never replaced."""
-    replace_file(plan.directory / FILE_NAME, plan.config_text.encode())
+    create_file(plan.directory / FILE_NAME, plan.config_text.encode())
 
 
 def finish(directory: Path) -> None:
