@@ -217,6 +217,10 @@ class Desk:
         if empty := EMPTY_FILE.search(screen.text):
             (self.region.folder / empty[1]).unlink()
             self.must(command)
+        elif "move them back beside that folder" in screen.text:
+            for path in list(self.server.directory.glob("data/*.lost-*/*")):
+                path.rename(path.parents[1] / path.name)
+            self.must(command)
         elif "wait a second" in screen.text:
             wait_for(lambda: self.type(command).code == 0, "the next second")
         elif "choose another name" in screen.text:
