@@ -2,6 +2,8 @@
 
 The node writes the id of its process into a file, and keeps the file locked. A copy of the folder, or of the
 whole machine, has the id but not the lock.
+
+An operator vouches for a waiting node by writing that id into a second file. No later start has the same id.
 """
 
 from __future__ import annotations
@@ -13,9 +15,10 @@ from pathlib import Path
 
 from ledger.errors import StoreError
 from pledger.base import jsonlog, system
-from pledger.base.files import disk_errors, is_file, open_to_append
+from pledger.base.files import disk_errors, is_file, open_to_append, read_file, remove_files
 
 RUNNING_FILE = "running.lock"
+VOUCHED_FILE = "vouched.process"
 _ID_BYTES_MAX = 64
 
 
@@ -46,3 +49,14 @@ def running_process(data: Path) -> str | None:
             return None
         with path.open("rb") as file, system.held(file) as is_free:
             return None if is_free else file.read(_ID_BYTES_MAX).decode(errors="replace")
+
+
+def take_vouching(data: Path, process: str) -> bool:
+    """Delete the operator's file; return whether it lets this process go on without the other agencies."""
+    path = data / VOUCHED_FILE
+    with disk_errors(path):
+        if not is_file(path):
+            return False
+        named = read_file(path, bytes_max=_ID_BYTES_MAX)
+        remove_files(path)
+    return named == process.encode()

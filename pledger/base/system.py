@@ -18,6 +18,7 @@ import errno
 import os
 import re
 import shlex
+import signal
 import socket
 import struct
 import subprocess
@@ -50,6 +51,8 @@ End: TypeAlias = tuple[str, int]
 HELD_S = 2.0
 """Seconds to wait for an open file. A virus scanner needs a fraction of this time. If a file stays open
 longer, another program is working with it."""
+DISK_ANSWER_S = 15
+"""Seconds in which a disk must answer. A sleeping disk spins up in less."""
 NO_LINK: int = getattr(os, "O_NOFOLLOW", 0)
 """Flag with which `os.open` follows no links. Windows lacks the flag, and lets few users create links."""
 WITHOUT_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
@@ -61,6 +64,8 @@ _COUNTING = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", 0))
 """Clock that also counts while the machine sleeps. Linux's monotonic clock, which the event loop uses, does
 not."""
 _STANDARD_ERROR = 2
+_ASK_DISK = "import os, sys; os.statvfs(sys.argv[1]); os.listdir(sys.argv[1])"
+"""A program that reaches a folder's disk. A network file system may answer a plain stat from its cache."""
 _NOBODY = 65534
 _PR_SET_DUMPABLE = 4
 """Constant from ``linux/prctl.h``."""
@@ -361,6 +366,24 @@ def is_on_one_disk(path: Path, other: Path) -> bool:
     return path.stat().st_dev == other.stat().st_dev
 
 
+def check_disk_answers(folder: Path) -> None:
+    """Raise `StoreError` if a folder's disk hangs. Any error, such as a missing folder, counts as an answer.
+
+    A child process asks, because a thread that hangs would block each change of user in this process.
+    """
+    command = [sys.executable, "-I", "-S", "-c", _ASK_DISK, str(folder)]
+    child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        child.wait(DISK_ANSWER_S)
+    except subprocess.TimeoutExpired:
+        child.kill()  # without a wait, because some disks delay even this
+        raise StoreError(
+            "{path} has not answered for {seconds} seconds: check its disk, and the network to it",
+            path=folder,
+            seconds=DISK_ANSWER_S,
+        ) from None
+
+
 def unmounted_above(path: Path) -> Path | None:
     """Return the folder at or above ``path`` where ``/etc/fstab`` has a disk that is not mounted, or None."""
     if not MOUNTS.is_file():
@@ -480,6 +503,14 @@ def is_background_job() -> bool:
         with contextlib.suppress(OSError):  # a file, a pipe, or the terminal of another session
             return os.tcgetpgrp(_STANDARD_ERROR) != os.getpgrp()
     return False
+
+
+def stop_signals() -> list[signal.Signals]:
+    """Return the signals that ask a server to stop. SIGHUP is left out if nohup has disabled it."""
+    signals = [signal.SIGTERM, signal.SIGINT]
+    if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        signals.append(signal.SIGHUP)
+    return signals
 
 
 def as_typed(words: Sequence[str]) -> str:

@@ -21,6 +21,7 @@ from ledger.errors import LedgerError, StoreError
 from ledger.records.slip import link_key
 from node.admin.backups.store_copy import copy_stores
 from node.service.process import Standby
+from node.store.connect import open_database, open_read_only
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import Request
 from tests.support.agencies import DEADLINE_S, Agency, Nodes, records_of, wait_for
@@ -138,6 +139,28 @@ def test_a_servers_trouble_is_named_and_ends_without_a_restart(
             assert words in remedy.text
             trouble.close()
             wait_until_ready(agency)
+
+
+def test_a_node_that_waits_for_a_standby_can_be_stopped(
+    tmp_path: Path, own_postgres: PostgresServer, nodes: Nodes
+) -> None:
+    agency = parent_on(tmp_path, own_postgres.new_database(), own_postgres.new_database()).agency
+    node = nodes.start(agency)
+    with missing_standby(own_postgres):
+        wait_for(lambda: "synchronous standby" in get(agency.port, "/readyz"), "the node to wait")
+        assert node.stop() == 5
+    assert node.events()[-1]["event"] == "stop.forced"
+
+
+def test_a_command_that_reads_gives_up_on_a_lock(own_postgres: PostgresServer) -> None:
+    address = own_postgres.new_database()
+    open_database(address, ()).close()
+    with (
+        open_read_only(address, ()) as database,
+        locked(own_postgres),
+        pytest.raises(StoreError, match="lock timeout"),
+    ):
+        database.rows("SELECT turn FROM writer")
 
 
 def test_a_commit_that_the_standby_lacks_is_neither_confirmed_nor_published(

@@ -62,6 +62,13 @@ def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) 
 
 
 @pytest.mark.slow
+def test_the_web_server_passes_on_whom_a_trusted_load_balancer_names(tmp_path: Path) -> None:
+    with http_server(_who, "127.0.0.0/29") as node_port, nginx(tmp_path, node_port) as port:
+        page = ask(port, "GET /family HTTP/1.1\r\nX-Forwarded-For: 203.0.113.1, 198.51.100.7")
+    assert page.endswith("198.51.100.7 /family 0")
+
+
+@pytest.mark.slow
 def test_staff_never_wait_for_a_reader(tmp_path: Path) -> None:
     """A reader may be frozen or flooded. The node gets the same body, and the true address."""
     asker = Asker(

@@ -32,6 +32,7 @@ from cli.terminal.options import (
     refuse_workspace_passphrase,
 )
 from cli.terminal.steps import next_steps, step_lines, steps_value
+from cli.wording.advice import CALL_THE_OPERATOR
 from cli.wording.answer import Part
 from ledger.errors import LedgerError
 from pledger.base.files import is_present
@@ -137,6 +138,8 @@ def _workspace_status(home: Path, passphrase: str | None) -> tuple[Section, Node
     try:
         node_status = _fetch_own_status(workspace)
         node = node_section(url, node_status)
+        if node_status.waiting:
+            node = joined_sections(node, Section(lines=[say(CALL_THE_OPERATOR)]))
     except LedgerError as error:
         problem = output.text_of(error)
         node_status = None

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from cli.office.web.answers import BackToForm, ErrorMessage
 from cli.terminal.output import text_of
-from cli.wording.advice import advice_for_code, advice_for_error, worded
+from cli.wording.advice import CALL_THE_OPERATOR, advice_for_code, advice_for_error, worded
 from ledger.errors import LedgerError
 from pledger.base.failures import Unforeseen
 from pledger.errors import PROBLEMATIC, CellProblem, DamagedWorkspace
@@ -30,6 +30,8 @@ def describe_error(error: BaseException) -> ErrorMessage:
     text = translated(advice.page_text) or text_of(error)
     if isinstance(error, ProblemAnswer):
         text = translated(advice_for_code(error.problem.code).page_text) or text
+        if error.problem.code == "node.store":
+            todo = say(CALL_THE_OPERATOR)
     return ErrorMessage(text=text, todo=todo, problems=tuple(map(for_page, problems)))
 
 

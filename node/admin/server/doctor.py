@@ -7,10 +7,11 @@ import os
 import shlex
 import socket
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -37,9 +38,12 @@ from node.service.upgrade import outdated_settings
 from node.store import lease, notes, rollback_guard
 from node.web.tweetnacl import library_warnings
 from pledger.base.files import is_present
+from pledger.base.system import check_disk_answers
+from pledger.base.version import VERSION
 from pledger.client.http_client import HttpClient
 from pledger.client.http_exchange import certificate_end_s
 from pledger.protocol.messages import (
+    CLIENT_ADDRESS,
     UNNAMED_PROXY,
     OtherAnswer,
     Procedure,
@@ -80,6 +84,14 @@ class Examination:
         return health.first_cause(self.all_findings)
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Backups:
+    newest: notes.BackupNote | None
+    keys: Path | None
+    """The copy of the keys; None if it is unknown, or if a disk hangs."""
+    findings: Sequence[HealthFinding]
+
+
 def examine_url(url: str) -> Examination:
     """Examine the node at an address by its status alone; raise `Unreachable` if it does not answer."""
     status = _fetch_status(url)
@@ -109,12 +121,14 @@ def examine_directory(directory: Path, passphrase: str | None, now_s: int) -> Ex
     try:
         config = load_config(directory)
     except (Malformed, StoreError) as error:
-        backup = _last_backup(directory, directory / "data")
-        findings = [*file_checks.full_disk_findings(directory), _settings_finding(directory, error)]
-        return Examination(url="", status=None, all_findings=findings, backup=backup)
+        backups = _examine_backups(directory, None)
+        settings = _settings_finding(directory, error, backups.keys)
+        findings = [*file_checks.full_disk_findings(directory), settings, *backups.findings]
+        return Examination(url="", status=None, all_findings=findings, backup=backups.newest)
     if found := _database_finding(config):  # the other checks would hang, or judge the wrong database
         return Examination(url=command_url(config), status=None, all_findings=[found])
-    stored = _stored_findings(config, passphrase, now_s)
+    backups = _examine_backups(directory, config)
+    stored = _stored_findings(config, passphrase, now_s, backups)
     status = None
     warnings = [*file_checks.root_key_warnings(config, directory, directory / "keys"), *library_warnings()]
     warnings += config.warnings
@@ -127,12 +141,13 @@ def examine_directory(directory: Path, passphrase: str | None, now_s: int) -> Ex
     else:
         running = [
             *_copy_findings(config, url, status),
-            *(found for found in shown if not _is_better_known(found, stored)),
+            *_release_findings(status),
+            *(_offering_alone(found, status) for found in shown if not _is_better_known(found, stored)),
             *file_checks.waiting_findings(config),
             *_reader_findings(config, status),
         ]
         try:
-            running += _public_address_findings(config, now_s)
+            running += _public_address_findings(config, now_s, warnings.append)
         except Unreachable as error:
             warnings.append(
                 Sentence(
@@ -168,7 +183,7 @@ def examine_directory(directory: Path, passphrase: str | None, now_s: int) -> Ex
             *limits,
         ],
         ages=(health.backup_age(config, now_s), health.scrub_age(config, now_s)),
-        backup=_newer_backup(config) or _last_backup(directory, config.data),
+        backup=backups.newest,
         foreign=foreign,
     )
 
@@ -183,14 +198,26 @@ def _database_finding(config: Config) -> HealthFinding | None:
     return None
 
 
-def _last_backup(directory: Path, data: Path) -> notes.BackupNote | None:
-    """Return the last recorded backup or, if that record is lost, the newest in the service's folder."""
-    return notes.read_note(data / notes.LAST_BACKUP_FILE, notes.BackupNote) or newest_service_backup(
-        directory
-    )
+def _examine_backups(directory: Path, config: Config | None) -> _Backups:
+    """Examine the disks for backups and keys, unless they hang. ``config`` is None if it is damaged."""
+    data = directory / "data" if config is None else config.data
+    last = notes.read_note(data / notes.LAST_BACKUP_FILE, notes.BackupNote)
+    places = [Path(last.file).parent, Path(last.keys)] if last else []
+    try:
+        for place in places:
+            check_disk_answers(place)
+        newest = last or newest_service_backup(directory)
+    except StoreError as error:
+        return _Backups(newest=last, keys=None, findings=[HealthFinding("backup_place", error.args[0])])
+    findings = []
+    if config and last and (texts := place_warnings(config, list(filter(os.path.exists, places)))):
+        findings.append(HealthFinding("backup_place", joined("; ", texts)))
+    if newer := config and _newer_backup(config, newest):
+        findings.append(HealthFinding("newer_backup", newer.file))
+    return _Backups(newest=newer or newest, keys=Path(last.keys) if last else None, findings=findings)
 
 
-def _newer_backup(config: Config) -> notes.BackupNote | None:
+def _newer_backup(config: Config, newest: notes.BackupNote | None) -> notes.BackupNote | None:
     """Return a backup that the folder should know of, and does not. That happens after a rollback.
 
     A new or restored folder knows of no backup, but should know of each that is newer than its key file.
@@ -199,17 +226,16 @@ def _newer_backup(config: Config) -> notes.BackupNote | None:
         return forgotten_backup(config.data, config.agency)
     keys = config.directory / NODE_KEY_FILE
     has_run = os.path.exists(keys) and os.path.exists(config.data / rollback_guard.FILE_NAME)
-    newest = newest_service_backup(config.directory)
     if has_run and newest and keys.stat().st_mtime < Path(newest.file).stat().st_mtime <= time.time():
         return newest
     return None
 
 
-def _settings_finding(directory: Path, error: LedgerError) -> HealthFinding:
+def _settings_finding(directory: Path, error: LedgerError, keys: Path | None) -> HealthFinding:
     """Return why the settings cannot be read, with the command that fetches their copy if there is one."""
     if isinstance(error, Malformed) and is_half_restored(directory):
         return HealthFinding("settings", Sentence("a restore has not finished"), remedy="restore")
-    for found in file_checks.damage_findings(directory, None):
+    for found in file_checks.damage_findings(directory, None, keys):
         if found.remedy == "settings_copy":
             return found._replace(detail=str(error))
     if isinstance(error, Malformed) and not is_present(directory / FILE_NAME):
@@ -227,6 +253,12 @@ def _is_better_known(shown: HealthFinding, stored: Sequence[HealthFinding]) -> b
     return shown.state == "schools_wait" or shown.remedy == "sign_address"
 
 
+def _offering_alone(shown: HealthFinding, status: Mapping[str, Any]) -> HealthFinding:
+    """Add ``--alone`` to the remedy for a wait. A restore that only the files show is reported first."""
+    is_offered = shown.state == "waits" and status["condition"].get("is_plain_restart")
+    return shown._replace(remedy="alone") if is_offered else shown
+
+
 def _copy_findings(config: Config, url: str, status: Mapping[str, Any]) -> list[HealthFinding]:
     """Return a finding if ``status`` comes from another copy of this node.
 
@@ -238,6 +270,20 @@ def _copy_findings(config: Config, url: str, status: Mapping[str, Any]) -> list[
     if is_copy(status, config.agency, running_process(config.data) or ""):
         return [HealthFinding("copy", url)]
     return []
+
+
+def _release_findings(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
+    """Yield a finding if the node runs another release than this command. A standby does not tell."""
+    if "condition" not in status:
+        return
+    running = status.get("version")
+    if running != VERSION:
+        detail = Sentence(
+            "{running} is running, but {installed} is installed", running=running, installed=VERSION
+        )
+        yield HealthFinding("other_release", detail)
+    elif "is_plain_restart" not in status["condition"]:  # release 0.5.0 and later builds share their number
+        yield HealthFinding("other_release", Sentence("an earlier build of {version} is running", VERSION))
 
 
 def _reader_findings(config: Config, node_status: Mapping[str, Any]) -> Iterator[HealthFinding]:
@@ -268,9 +314,11 @@ def _reader_problem(url: str, node_status: Mapping[str, Any]) -> str | None:
     return next((finding.detail for finding in status_findings(status)), None)
 
 
-def _stored_findings(config: Config, passphrase: str | None, now_s: int) -> list[HealthFinding]:
+def _stored_findings(
+    config: Config, passphrase: str | None, now_s: int, backups: _Backups
+) -> list[HealthFinding]:
     """Return the problems in a node's files and databases. A damaged file is named once, with its remedy."""
-    damage = file_checks.damage_findings(config.directory, config)
+    damage = file_checks.damage_findings(config.directory, config, backups.keys)
     explained = {finding.state for finding in damage}
     if "file" in explained:
         explained |= {"keys", "roster"}
@@ -284,27 +332,22 @@ def _stored_findings(config: Config, passphrase: str | None, now_s: int) -> list
         files += file_checks.sample_findings(config, passphrase)
     if any(finding.state == "start" for finding in files):  # a signed new era waits, and ends these problems
         files = [finding for finding in files if finding.state not in ("restored", "keys")]
-    return [*damage, *files, *noted, *_unattended_findings(config), *file_checks.left_over_findings(config)]
+    unattended = [*backups.findings, *_notify_findings(config)]
+    return [*damage, *files, *noted, *unattended, *file_checks.left_over_findings(config)]
 
 
-def _unattended_findings(config: Config) -> Iterator[HealthFinding]:
-    """Yield the warnings of the scheduled backup and notification jobs, because nobody reads their output."""
-    if last := notes.read_note(config.data / notes.LAST_BACKUP_FILE, notes.BackupNote):
-        places = [place for place in (Path(last.file).parent, Path(last.keys)) if os.path.exists(place)]
-        if texts := place_warnings(config, places):
-            yield HealthFinding("backup_place", joined("; ", texts))
-    if newer := _newer_backup(config):
-        yield HealthFinding("newer_backup", newer.file)
+def _notify_findings(config: Config) -> Iterator[HealthFinding]:
+    """Yield the failure of the last alert, because nobody reads the output of the scheduled doctor."""
     notified = notes.read_note(config.directory / notes.NOTIFIED_FILE, notes.NotifiedNote)
     if notified is not None and notified.problem:
         yield HealthFinding("notify", notified.problem)
 
 
-def _public_address_findings(config: Config, now_s: int) -> list[HealthFinding]:
+def _public_address_findings(config: Config, now_s: int, warn: Callable[[str], None]) -> list[HealthFinding]:
     """Return what is wrong at a running node's public address; raise `Unreachable` if nothing answers."""
     try:
         with HttpClient(config.url, ANSWER_S) as client:
-            status, proxy = client.run(_fetch_status_and_proxy())
+            status, headers = client.run(_fetch_status_and_headers())
     except WrongCertificate as error:
         return [HealthFinding("certificate", str(error))]
     except LedgerError as error:
@@ -317,11 +360,22 @@ def _public_address_findings(config: Config, now_s: int) -> list[HealthFinding]:
     findings = _copy_findings(config, config.url, status)
     if status.get("cause") == "standby":
         findings += _findings_at(config.url, status)
+    proxy = headers.get(UNNAMED_PROXY, "")
     if config.url.startswith("https:") and config.host == LOOPBACK and not config.proxies:
         proxy = proxy or LOOPBACK  # the node speaks no TLS, so there is a proxy, even if it names no client
     if proxy:
         findings.append(
             HealthFinding("proxy", proxy, f"proxies = {json.dumps([*map(str, config.proxies), proxy])}")
+        )
+    elif _is_another_machine(seen := headers.get(CLIENT_ADDRESS, "")):
+        warn(
+            Sentence(
+                "this server's request to {url} reached the node from {address}. That is harmless if this "
+                'is a router. If it is a load balancer, all visitors share one rate limit: see "Behind a '
+                'load balancer" in OPERATOR.md',
+                url=config.url,
+                address=seen,
+            )
         )
     end_s = certificate_end_s(config.url)
     if end_s is not None and end_s <= now_s + CERTIFICATE_DAYS * SECONDS_IN_DAY:
@@ -330,11 +384,25 @@ def _public_address_findings(config: Config, now_s: int) -> list[HealthFinding]:
     return findings
 
 
-def _fetch_status_and_proxy() -> Procedure[tuple[Mapping[str, Any], str]]:
-    """Fetch a node's status, and the address of a proxy on the way that the node's settings do not name."""
+def _is_another_machine(address: str) -> bool:
+    """Return whether an address is private, and does not belong to this machine.
+
+    A public address proves nothing, because a server behind NAT reaches itself from its public address.
+    """
+    with suppress(ValueError, OSError):  # no address, or no route
+        parsed = ip_address(address)
+        family = socket.AF_INET if parsed.version == 4 else socket.AF_INET6
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((address, 1))  # this only chooses a route, and sends nothing
+            return not parsed.is_global and ip_address(probe.getsockname()[0]) != parsed
+    return False
+
+
+def _fetch_status_and_headers() -> Procedure[tuple[Mapping[str, Any], Mapping[str, str]]]:
+    """Fetch a node's status, and the headers in which the node says how it sees this request."""
     status = yield from fetch_json("/v1/status")
     response = yield Request(method="GET", path="/healthz")
-    return status, response.headers.get(UNNAMED_PROXY, "")
+    return status, response.headers
 
 
 def _why_silent(config: Config, failed: LedgerError) -> HealthFinding:

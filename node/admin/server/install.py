@@ -69,7 +69,10 @@ WEB_SERVERS = {
         max_size 12MiB
     }}
     encode gzip
-    reverse_proxy {listen}
+    reverse_proxy {listen} {{
+        # Pass X-Forwarded-For on. The node believes only the proxies that node.toml names.
+        trusted_proxies 0.0.0.0/0 ::/0
+    }}
     # While the node is away, the families' page has to see that, so that it tries again.
     handle_errors {{
         header Access-Control-Allow-Origin *
@@ -94,7 +97,7 @@ proxy_cache_path /var/lib/nginx/{host}-{port} keys_zone={host}-{port}:64k;
 
     location / {{
         proxy_pass http://{listen};
-        proxy_set_header X-Forwarded-For $remote_addr;
+        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         error_page 502 504 = @away;
 
         # Only what every family's page fetches is cached. Add nothing: programs need fresh answers.
@@ -136,7 +139,7 @@ _TO_READERS = """\
             return 503;
         }}
         proxy_pass http://readers-{host}-{port};
-        proxy_set_header X-Forwarded-For $remote_addr;
+        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         proxy_connect_timeout 2s;
         proxy_next_upstream_tries 2;
         proxy_send_timeout 5s;
@@ -148,7 +151,7 @@ _TO_READERS = """\
 
     location @node {{
         proxy_pass http://{listen};
-        proxy_set_header X-Forwarded-For $remote_addr;
+        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         error_page 502 504 = @away;
     }}
 
@@ -191,11 +194,13 @@ class ServerPlan:
 
 def installed_as(directory: Path) -> ServerPlan | None:
     """Return the paths of the systemd service for the node in a folder; None if no service is installed."""
-    folder = directory.resolve()
-    if not folder.parent.match(HOME):
-        return None
-    server = ServerPlan(root=folder.parents[len(Path(HOME).parts)], agency=folder.name)
-    return server if is_file(server.root / UNITS / "pledger@.service") else None
+    real = directory.resolve()
+    for folder in (real, directory.absolute(), *Path("/", HOME).glob("*")):  # the service's may be a link
+        if folder.parent.match(HOME) and folder.resolve() == real:
+            server = ServerPlan(root=folder.parents[len(Path(HOME).parts)], agency=folder.name)
+            if is_file(server.root / UNITS / "pledger@.service"):
+                return server
+    return None
 
 
 def newest_service_backup(directory: Path) -> BackupNote | None:
@@ -203,6 +208,7 @@ def newest_service_backup(directory: Path) -> BackupNote | None:
     if (server := installed_as(directory)) is None:
         return None
     place, keys = (server.root / parent / server.agency for parent in (BACKUPS, KEY_COPIES))
+    system.check_disk_answers(place)
     newest = backups_in(place, server.agency)[-1:] if os.access(place, os.R_OK) else []
     return BackupNote(file=str(newest[0]), keys=str(keys)) if newest else None
 

@@ -250,11 +250,14 @@ def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: py
         (PROXY, "203.0.113.1, 2001:db8::7", "2001:db8::"),
         (PROXY, "203.0.113.1\r\nX-Forwarded-For: 198.51.100.7", "198.51.100.7"),
         (PROXY, "unknown", PROXY),
+        (PROXY, f"203.0.113.1, 198.51.100.7, {PROXY}", "198.51.100.7"),
+        (PROXY, f"{PROXY}, 198.51.100.7", "198.51.100.7"),
+        (PROXY, f"203.0.113.1, unknown, {PROXY}", PROXY),
         ("127.0.0.8", "198.51.100.7", "127.0.0.8"),
     ],
 )
 def test_behind_a_proxy_each_school_counts_for_itself(port: int, sender: str, named: str, asker: str) -> None:
-    """Only the proxy's own part of X-Forwarded-For counts; otherwise a flood would shut out everybody."""
+    """Only the proxies' own part of X-Forwarded-For counts; otherwise a flood would shut out everybody."""
     sent = f"GET /who HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: {named}\r\n\r\n"
     with flood(port, sender, 1, sent.encode())[0] as connection:
         assert connection.recv(1000).endswith(f"\r\n\r\n{asker}".encode())

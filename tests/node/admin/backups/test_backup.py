@@ -158,7 +158,7 @@ def test_a_copy_that_is_damaged_or_too_old_is_not_named_as_the_remedy(school: Sc
         keys / "node.key",
     ):
         flip_bit(path, 40)
-    states = [finding.state for finding in damage_findings(agency.directory, agency.config())]
+    states = [finding.state for finding in damage_findings(agency.directory, agency.config(), None)]
     assert states == ["keys", "keys"]
 
 

@@ -62,6 +62,21 @@ def test_it_adds_only_what_is_missing_and_keeps_the_web_server_s_old_file(tmp_pa
     )
 
 
+@pytest.mark.parametrize("linked", ["var/lib/pledger", "var/lib/pledger/district"])
+def test_the_service_is_known_although_its_folder_is_a_link(tmp_path: Path, linked: str) -> None:
+    say(*INSTALL, tmp_path, "--yes")
+    (tmp_path / linked).symlink_to((tmp_path / linked).rename(tmp_path / "large disk"))
+    assert "systemctl stop pledger@district" in say(
+        "node", "doctor", "--dir", tmp_path / "var/lib/pledger/district", code=3
+    )
+
+
+def test_each_scheduled_service_has_a_time_limit() -> None:
+    """A timer starts nothing while the last run goes on."""
+    scheduled = [UNITS[name.replace(".timer", ".service")] for name in UNITS if name.endswith(".timer")]
+    assert len(scheduled) == 2 and all("\nTimeoutStartSec=" in text for text in scheduled)
+
+
 def test_readers_get_a_unit_and_their_lines_for_nginx(tmp_path: Path) -> None:
     words = (*INSTALL, tmp_path, "--yes", "--reader-at", "10.0.0.3:8701")
     assert "add --web-server nginx" in say(*words, code=2)
