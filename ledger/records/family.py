@@ -61,7 +61,7 @@ def is_valid_mark(schema: RecordSchema, record: Record, right: str) -> bool:
     if "value" not in record.fields:
         return False
     allowed = schema.kinds["objection"].schema["properties"]["right"]
-    claimed = {**record.fields, "value": right}
+    claimed = {**record.fields, "value": usual_mark(right, record.fields.get("scale"))}
     return is_good(allowed, right) and not check_fields(schema.kinds[record.kind], claimed)
 
 

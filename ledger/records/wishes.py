@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import destroyed_on, is_in_force
-from ledger.schema.record_types import is_withdrawal
+from ledger.schema.record_types import is_withdrawal, usual_mark
 
 
 def open_objections(portfolio: Portfolio) -> dict[bytes, Record]:
@@ -27,7 +27,9 @@ def disputes(portfolio: Portfolio) -> Iterator[tuple[Record, Record]]:
         if objection.kind == "objection":
             record = current_version(portfolio, bytes.fromhex(objection.fields["target"]))
             right = objection.fields.get("right")
-            if record is not None and (right is None or record.fields.get("value") != right):
+            if record is not None and (
+                right is None or record.fields.get("value") != usual_mark(right, record.fields.get("scale"))
+            ):
                 yield record, objection
 
 
