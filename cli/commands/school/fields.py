@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
+from dataclasses import replace
 
 from cli.terminal import output
 from cli.terminal.options import resolve_today
@@ -13,7 +14,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.cells import clean
 from pledger.drafts.names import without_accents, words_of
 from pledger.drafts.rows import LOCAL_ID, Draft, Row
-from pledger.errors import ListRefused, Usage
+from pledger.errors import CellProblem, ListRefused, Usage
 from pledger.i18n import say, translated
 from pledger.spoken import spoken, value_text
 from pledger.workspace.model.pupil import Pupil, in_order, search_pupils, some_of
@@ -114,7 +115,10 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
     # No answer could fix a misspelt field or an unknown pupil, so these are refused before any question.
     is_misspelt = any(text and name not in kind.fields for name, text in typed.items())
     if is_misspelt or local_id not in session.register.pupils or not output.is_attended():
-        return draft_of(typed)
+        try:
+            return draft_of(typed)
+        except ListRefused as error:
+            raise ListRefused([_with_year(session, problem) for problem in error.problems]) from None
     asked = [
         name for name in typed_fields(kind) if not typed.get(name) and (name in kind.required or not typed)
     ]
@@ -128,6 +132,14 @@ def ask_draft(session: Session, kind: Kind, local_id: str, typed: Mapping[str, s
             for name, problem in {problem.column: problem for problem in error.problems}.items():
                 output.remark(f"{name}: {reason_text(problem)}")
                 cells[name] = _ask_field(session, kind, name)
+
+
+def _with_year(session: Session, problem: CellProblem) -> CellProblem:
+    """Return a problem that says what to add, if it is about a missing school year."""
+    if problem.column != "school_year" or problem.value:
+        return problem
+    text = Sentence("missing; for this school year, add school_year={year}")
+    return replace(problem, text=Sentence(text, school_year(session.now().date())))
 
 
 def _ask_field(session: Session, kind: Kind, name: str) -> str:
