@@ -22,7 +22,16 @@ _ABOUT_OTHERS = re.compile(
     r"|прошл|предыдущ|previous|код|адрес|code|address|(?:номер|дата) диплома|заявк|овз|гражданств)"
 )
 """Matches headers that are not about the child's own result, school or class, despite their other words."""
-_AWARD = re.compile(r"победител|призер|лауреат|участник$|диплом|(?:winner|participant|gold|silver|bronze)$")
+_AWARD = re.compile(
+    r"победител|призер|лауреат|участник$|диплом|(?:(?:prize.)?winner|participant|gold|silver|bronze)$"
+)
+_USUAL = re.compile(
+    r"^(?:-$|\d|[iv]+\b)|winner|particip|gold|silver|bronze|medal|prize|place\b|first|second|third|champion"
+    r"|finalist|runner|merit|distinction|commended|mention|pass|^completed|award|certificate|diploma"
+    r"|победител|призер|лауреат|участни|участие|диплом|грамот|сертификат|гран.при|финалист|чемпион|место"
+    r"|золот|серебр|бронз|кубок|trophy|разряд|степен|отличи"
+)
+"""Matches the results that many organisers use, also places and points, and "-" for an empty cell."""
 _ABSENCE = re.compile(
     r"не ?(?:яв|участв|старт)|н/я|отсутствовал|дисквал|удалена?\b|absent|no.show|did not|dns$|disqual"
 )
@@ -34,6 +43,11 @@ _LEGAL_FORM = re.compile(
 def is_absence(text: str) -> bool:
     """Return whether a cell says that the child was absent or disqualified."""
     return _ABSENCE.match(plain(text)) is not None
+
+
+def is_usual_result(text: str) -> bool:
+    """Return whether a cell has a result such as "winner" or "2nd place", and does not deny it."""
+    return bool(_USUAL.search(plain(text))) and not re.search(r"\b(?:no[nt]?|не|нет|без)\b", plain(text))
 
 
 def has_awards(cells: Sequence[str]) -> bool:

@@ -36,6 +36,8 @@ class Column:
     """Fields for which the answers about the first table's column, or about its words, do not hold."""
     why: str = ""
     """Why the column cannot have a meaning."""
+    is_ambiguous: bool = False
+    """Whether it could describe the pupil or the period. It then has marks only if a person says so."""
 
     @property
     def title(self) -> str:

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 NAMES = ("Сказкина", "Небывалов")
 """Stand in no other file of the computer."""
-MARKS = "Ученик;Предмет;Оценка;Телефон\nСказкина Алёна;{0};5;1\nНебывалов Тихон;{0};{1};2\n"
+MARKS = "Ученик;Предмет;Оценка;Телефон\nСказкина Алёна;{0};5;5501\nНебывалов Тихон;{0};{1};5502\n"
 """Headers that no program has."""
 AXE = (Path(axe_core_python.__file__).parent / "axe.min.js").read_text(encoding="utf-8")
 VIOLATIONS = """

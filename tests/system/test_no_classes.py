@@ -27,11 +27,17 @@ OLD_RACE = {"title": "Spring regatta", "boat": "Single", "date": "2012-05-06"}
 SINCE = datetime.date(2019, 3, 1)
 
 
+TYPED_COLUMN = ["y", "A", "3", *10 * [""]]
+"""Accept the suggestions, and say that column A has the names. The choices lack those for schools."""
+
+
 def use_commands(user: NewUser, folder: Path) -> str:
     """Enrol three people and record their races, through each command. Return all that is printed."""
     people, races = folder / "people.csv", folder / "races.csv"
     people.write_text("local_id,name\nm2,Omar Haddad\nm3,Lucie Roy\n")
     races.write_text("local_id,title,boat,date\nm2,Spring regatta,Single,2012-05-06\n")
+    teams = folder / "teams.csv"
+    teams.write_text("Who,title,boat,date\nOmar Haddad,Spring regatta,Single,2012-05-06\n")
     notice = ("--notice-hash", "ab" * 32, "--shown-on", "today")
     said = [
         user.say("pupils"),
@@ -40,6 +46,7 @@ def use_commands(user: NewUser, folder: Path) -> str:
         user.say("import", people, "--set", "kind=enrolment", "--set", f"date={SINCE}", *notice, "--yes"),
         user.say("append", "race", "--pupil", "m1", *map("=".join, OLD_RACE.items())),
         user.say("import", races, "--set", "kind=race", "--yes"),
+        user.say("import", teams, "--set", "kind=race", "--dry-run", answers=TYPED_COLUMN),
         user.say("append", "-", answers=[json.dumps({"pupil": "m3", "kind": "race", "fields": OLD_RACE})]),
         user.say("pupils"),
         user.say("kinds"),

@@ -9,6 +9,7 @@ import pytest
 from pledger.imports.achievements import own_spellings
 from pledger.imports.reading import read_file
 from pledger.sheets.reader import read_sheets
+from tests.support.list_files import answers
 from tests.support.list_vectors import school_of
 
 TITLE = "МБОУ «Средняя общеобразовательная школа № 17» г. Заречного"
@@ -36,6 +37,17 @@ def test_columns_are_suggested_by_their_headers_or_cells(header: str, cells: str
         reading.suggested.get(("column", one.about), "-") for one in reading.tables[0].layout.columns
     ]
     assert suggested == ["name", *meanings.split()]
+
+
+def test_a_filter_starts_with_the_usual_results_only() -> None:
+    usual = ["Prize winner", "2nd", "II место", "Призёр", "Merit", "-"]
+    others = ["DSQ", "DQ (rule 4.2)", "дскв.", "снят", "не призёр", "Absent"]
+    text = "ФИО;Результат\n" + "".join(f"Сказкина Алёна;{word}\n" for word in (*usual, *others))
+    form = answers("kind=contest_award columns=exact title=Cup date=2026-09-01 pupil=7a-01")
+    start = read_file(read_sheets(text.encode(), "protocol.csv"), SCHOOL, form).open_filter
+    assert {one.word: answer for one, answer in start.items()} == (
+        dict.fromkeys(usual, "yes") | dict.fromkeys(others, "-")
+    )
 
 
 def test_only_spellings_of_the_title_are_suggested_as_our_school() -> None:

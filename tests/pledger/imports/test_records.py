@@ -167,7 +167,7 @@ CASES = {
     "the year's mark in a quarter's row": Case(
         f"Алгебра, 2026/2027\nФИО;Четверть;Отметка;Год\n{ONE};4;5;4\n",
         f"{ALGEBRA} column:1!C=value",
-        "term:1!B:4=q4",
+        "term:1!B:4=q4 marks:1!=D",
         "term value",
         ["q4 5", "year 4"],
     ),
