@@ -27,6 +27,8 @@ _LAST_DAYS = {
 _ENGLISH_LAST_DAYS = {"t1": (12, 20), "t2": (3, 31), "t3": (7, 20), "year": (7, 20)}
 """The same for a record schema without quarters: about the ends of the autumn, spring and summer terms."""
 TERMS = tuple(_LAST_DAYS)
+_WHOLE_YEAR = ("year", "final")
+"""The terms of year marks, final marks and examination results."""
 FIRST_MONTH = 9
 _HOLIDAYS = timedelta(days=14)
 """A pupil who changes class within this time after a term spends the whole next term in the new class."""
@@ -48,6 +50,18 @@ def term_days(year: str, term: str, terms: Container[str]) -> tuple[date, date]:
 
     earlier = [end_of(other) for other in TERMS if term in TERMS and other[0] == term[0] and other < term]
     return max(earlier, default=date(first_year, FIRST_MONTH, 1)) + _HOLIDAYS, end_of(term)
+
+
+def is_later_term(year: str, term: str, other_year: str, other_term: str) -> bool:
+    """Return whether a term of a school year ends after another term; False if one of them is unknown.
+
+    The marks for a whole year come after all its terms, and have no order among themselves.
+    """
+    if year != other_year:
+        return year > other_year
+    if term not in TERMS or other_term not in TERMS or other_term in _WHOLE_YEAR:
+        return False
+    return term in _WHOLE_YEAR or term_days(year, term, TERMS)[1] > term_days(year, other_term, TERMS)[1]
 
 
 def class_of_mark(enrolments: Sequence[tuple[str, Class]], first: date, last: date) -> Class | None:

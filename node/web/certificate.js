@@ -5,7 +5,7 @@
 /* global disc, grouped, note, row, section, soft, unique -- parts.js */
 /* global achievementRow, bySubject, colouring, columnHead, columnOf, columnsOf, columnTitle, isAchievement, levelOf,
    markText, newestFirst, organisationTitle, studyYearText, whereabouts -- records.js */
-/* global marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */
+/* global laterMarksText, marksCountText, organisationsOf, verdict, yearsOf -- verdict.js */
 /* global capital, dayText, t, titleOf, yearText -- words.js */
 /* exported certificate */
 
@@ -95,19 +95,22 @@ function marksSection(years) {
     years.length > 0 && [
       el("h2", {}, t("Marks")),
       countsOfMarks(years),
+      soft(laterMarksText(years)),
       shown.length > 0 && [el("div", {class: "card after"}, transcript(shown)), legend(shown)]
     ]
   );
 }
 
-// Says how many marks the school holds today. Each year that lacks some gets a warning of its own.
+// Says how many marks the school holds today, without those of later terms. Each year that lacks some gets a warning of its own.
 function countsOfMarks(years) {
-  const incomplete = years.filter(({year, marks}) => marks.length < year.held || year.has_gaps || !year.held);
+  const incomplete = years.filter(({year, marks}) => marks.length < year.due || year.has_gaps || !year.due);
   const warning = ({year, marks}) =>
     note(
       "wait after",
-      el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.held), ". "),
-      t("The total is the number of marks that the school has on record for this year."),
+      el("strong", {}, yearText(year.period), ": ", marksCountText(marks.length, year.due), ". "),
+      year.later
+        ? t("The total is the number of marks that the school has on record for this year, without later terms.")
+        : t("The total is the number of marks that the school has on record for this year."),
       year.has_gaps > 0 && " " + t("The school may have given more marks.")
     );
   const enrolments = unique(years.map(({part}) => part)).map((part) =>
@@ -118,7 +121,7 @@ function countsOfMarks(years) {
       ? t("Counted for the years shown, in this enrolment only: {names}.", {names: enrolments[0]})
       : t("Counted for the years shown, in these enrolments only: {names}.", {names: enrolments.join("; ")});
   if (incomplete.length) return [incomplete.map(warning), el("p", {class: "after"}, counted)];
-  const count = years.reduce((sum, {year}) => sum + year.held, 0);
+  const count = years.reduce((sum, {year}) => sum + year.due, 0);
   return el("p", {}, el("b", {}, count === 1 ? t("The only mark") : t("All {count} marks", {count}), ". "), counted);
 }
 
@@ -155,7 +158,7 @@ function transcript(years) {
     );
   const cell = ({year, marks, terms}, ofSubject) => {
     const given = marks.filter((mark) => ofSubject.includes(mark));
-    const gap = () => el("span", {class: marks.length < year.held && "is-wait"}, "–");
+    const gap = () => el("span", {class: marks.length < year.due && "is-wait"}, "–");
     const valueIn = (term) => {
       const values = given.filter((mark) => columnOf(mark) === term).map(markText);
       return values.join(" / ") || gap();

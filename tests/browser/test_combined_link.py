@@ -422,6 +422,7 @@ def test_a_parts_node_speaks_only_for_its_own_agency_and_its_own_part(
     assert verdict(phone, address) == ("green", confirmed_by("council", "sport"))
     for lie in (
         {"records": [mark], "years": [year | {"held": 0}]},
+        {"records": [mark], "years": [year | {"later": 1}]},
         {"records": [mark], "years": [year, year]},
         {"records": [mark], "years": []},
         {"years": [year | {"held": 2**53}]},

@@ -8,7 +8,7 @@ from typing import Any
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import envelope_of
-from ledger.records.school_terms import class_of_mark, term_days, terms_in
+from ledger.records.school_terms import class_of_mark, is_later_term, term_days, terms_in
 from ledger.schema.record_types import ends_in, starts_in
 
 MARK_KIND = "subject_result"
@@ -19,15 +19,29 @@ def years_of_marks(records: Iterable[Record]) -> list[str]:
     return sorted({record.period for record in records if record.kind == MARK_KIND}, reverse=True)
 
 
-def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record], erased: Set[str]) -> dict[str, Any]:
+def of_later_terms(marks: Iterable[Record], earlier: Iterable[Record]) -> list[Record]:
+    """Return those ``marks`` whose term comes after the term of every ``earlier`` mark."""
+    covered = set(map(_term_of, earlier))
+    return [mark for mark in marks if all(is_later_term(*_term_of(mark), *term) for term in covered)]
+
+
+def _term_of(mark: Record) -> tuple[str, str]:
+    return mark.period, mark.fields.get("term", "")
+
+
+def year_value(
+    portfolio: Portfolio, year: str, marks: Sequence[Record], later: Sequence[Record], erased: Set[str]
+) -> dict[str, Any]:
     """Describe a school year for the reader of a link. ``marks`` are all marks that the school holds.
 
-    ``held`` is their number in this year. ``has_gaps`` is 1 if the family forbade or erased marks of this
-    year, so that the school may have given more than it holds.
+    ``held`` is their number in this year, and ``later`` how many of those are of terms after the link.
+    ``has_gaps`` is 1 if the family forbade or erased marks of this year, so that the school may have given
+    more than it holds.
     """
     return {
         "period": year,
         "held": sum(mark.period == year for mark in marks),
+        "later": sum(mark.period == year for mark in later),
         "has_gaps": int(has_gaps(portfolio, year, erased)),
     }
 

@@ -174,12 +174,32 @@ def test_a_year_has_only_the_level_of_its_own_enrolment(
 def test_the_marks_of_a_year_are_counted_at_each_opening(school: School, parent: Parent) -> None:
     """A mark that is left out, added later or disputed counts, also if the link shows no mark any more."""
     link = show(school, parent)
-    year = {"period": ANNA[2].period, "has_gaps": 0}
+    year = {"period": ANNA[2].period, "has_gaps": 0, "later": 0}
     assert link.field("years") == [year | {"held": 1}]
     school.enter(mark("anna", "physics", number=4), number=4)
     assert link.marks() == ["5"] and link.field("years") == [year | {"held": 2}]
     parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact")
     assert link.marks() == [] and link.field("years") == [year | {"held": 2}]
+
+
+def test_only_a_new_mark_of_a_later_term_is_called_later(school: School, parent: Parent) -> None:
+    link = show(school, parent)
+    school.enter(mark("anna", "physics", number=4), number=4)
+    school.enter(mark("anna", number=5, term="q2"), number=5)
+    [year] = link.field("years")
+    assert (year["held"], year["later"]) == (3, 1)
+
+
+def test_a_term_that_had_a_mark_when_the_link_was_made_is_never_later(school: School, parent: Parent) -> None:
+    """The family leaves out a bad mark. Neither its correction nor the term's next mark ends the warning."""
+    bad = mark("anna", number=4, term="q2", value="2")
+    school.enter(bad, number=4)
+    link = show(school, parent)
+    assert link.field("years")[0]["later"] == 0
+    school.enter(mark("anna", number=5, term="q2", value="3", supersedes=bad.hash), number=5)
+    school.enter(mark("anna", "physics", number=6, term="q2"), number=6)
+    [year] = link.field("years")
+    assert (year["held"], year["later"]) == (3, 0)
 
 
 @pytest.mark.parametrize(
